@@ -40,6 +40,7 @@ const (
 // Both sides are read as streams. An Aligner does not keep the run in memory. It keeps only the events that one side
 // has and the other side has not reached yet, and their number and size are limited. Only one goroutine can use it.
 type Aligner struct {
+	// ahead has the stored events that were read, and that the replay has not reproduced yet.
 	ahead  readAhead
 	chunks chunkTracker // of the replay
 	// runIDs has the run's own "runId" and "threadId", for events that omit them.
@@ -81,8 +82,8 @@ func (a *Aligner) Appended() int { return a.appended }
 // Tail returns the offset after the last record read. It is the expected offset for the next append.
 func (a *Aligner) Tail() event.Offset { return a.ahead.next }
 
-// Through returns how many replayed events, counted from the first, are finished: the log has them or does not need
-// them.
+// Through returns how many replayed events, counted from the first, need no more work: the log has them or does not
+// need them. The count stops at the first event that still waits to be appended.
 func (a *Aligner) Through() int {
 	if len(a.ready) > 0 {
 		return a.ready[0].ordinal
@@ -96,6 +97,7 @@ func (a *Aligner) Taken() int { return a.taken }
 // Ready returns the events to append at [Aligner.Tail], in order. It returns at most the given number of events and at
 // most maxBytes of JSON, but always at least one event if any is ready.
 func (a *Aligner) Ready(most, maxBytes int) []event.Event {
+	// While the log has events that the replay has not reproduced, the replay can still turn out to differ.
 	if len(a.ready) == 0 || !a.ended && !a.ahead.caughtUp() {
 		return nil
 	}
@@ -114,6 +116,7 @@ func (a *Aligner) Ready(most, maxBytes int) []event.Event {
 // Confirm must be called when the first n events of [Aligner.Ready] were written to the log at Tail.
 func (a *Aligner) Confirm(n int) {
 	for _, it := range a.ready[:n] {
+		// These events will never be read from the log. So the log's tracker of chunk streams gets them here.
 		stored := item{typ: it.typ, fields: it.fields, lane: it.lane}
 		a.ahead.chunks.take(&stored)
 		a.readyBytes -= len(it.event.Raw)
@@ -124,8 +127,8 @@ func (a *Aligner) Confirm(n int) {
 }
 
 // Again continues after a failed append of ready events: the tail had moved, or the outcome is unknown. It reads what
-// the log contains now, and removes the ready events that it finds there. Set outcomeUnknown if the outcome was unknown: then
-// these events count as appended. The log must be read as it is after the failure.
+// the log contains now, and removes the ready events that it finds there. Set outcomeUnknown if the append may have been
+// written: the events that are found then count as appended, not as matched. The log must be read as it is after the failure.
 //
 // The errors are those of [Aligner.Take].
 func (a *Aligner) Again(ctx context.Context, outcomeUnknown bool) error {
@@ -146,6 +149,8 @@ func (a *Aligner) Again(ctx context.Context, outcomeUnknown bool) error {
 // End says that the replay has ended, which can be after any event. All waiting events are then ready.
 func (a *Aligner) End() {
 	a.ended = true
+	// If the replay has gone beyond the log's end, it has left out the stored CUSTOM and RAW events that are still buffered.
+	// They all count as skipped.
 	if a.ahead.caughtUp() && (len(a.ready) > 0 || a.appended > 0) {
 		a.passLive(math.MaxUint64)
 	}
@@ -172,14 +177,17 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 	return v, nil
 }
 
-// takeSame handles the usual case of an exact replay: the next event in the log has the same bytes. It works only if
-// neither side is ahead and no chunk stream is open.
+// takeSame is the fast path for an exact replay: the next event in the log has the same bytes, so neither is parsed. It
+// reports false if the full comparison is needed.
 func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
 	s := &a.ahead
+	// Equal bytes decide only if no event of either side waits for its counterpart, and no chunk stream is open. A chunk
+	// stream is a message or a tool call that is sent as *_CHUNK events. The next event can close it.
 	if len(a.ready) > 0 || !s.caughtUp() || len(s.texts) > 0 || len(s.live) > 0 ||
 		len(s.chunks.open) > 0 || len(a.chunks.open) > 0 {
 		return false, nil
 	}
+	// A chunk can open a stream, which the trackers must record.
 	switch e.Header.Type {
 	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk:
 		return false, nil

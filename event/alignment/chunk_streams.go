@@ -2,6 +2,9 @@ package alignment
 
 import "github.com/runlog/runlog/event"
 
+// AG-UI can send a message or a tool call as *_CHUNK events, without START and END. The first chunk has the id, and opens
+// a "chunk stream". Later chunks can omit the id. Most other events of the same agent or subagent close the stream.
+
 // chunkStream is a stream that a *_CHUNK event opened and that is still open.
 type chunkStream struct {
 	typ  event.Type
@@ -14,7 +17,9 @@ type chunkStream struct {
 // because a replay can omit it and must still have the same meaning.
 type chunkTracker struct{ open []chunkStream }
 
-// take processes one event. It sets the event's key and bounds if the event belongs to a chunk stream.
+// take processes one event. If it is a chunk, take sets its key, which names its text: "m" (message), "r" (reasoning) or
+// "t" (tool call), followed by the id. If the event opens or closes a stream, take adds that key to the event's bounds.
+// These are the texts whose deltas cannot move past the event.
 func (l *chunkTracker) take(it *item) {
 	switch it.typ {
 	case event.TypeTextMessageChunk:
@@ -25,6 +30,7 @@ func (l *chunkTracker) take(it *item) {
 		l.chunk(it, "t", textOf(valueOf(it.fields, "toolCallId")))
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
 		l.open = l.open[:0] // a MESSAGES_SNAPSHOT is a barrier, which no delta can pass anyway
+	// These events can come between two chunks without closing their stream.
 	case event.TypeRaw, event.TypeCustom, event.TypeUnknown, event.TypeActivitySnapshot, event.TypeActivityDelta,
 		event.TypeReasoningEncryptedValue, event.TypeSubagentStarted:
 	default: // SUBAGENT_FINISHED and SUBAGENT_ERROR name the subagent that they end in the same field
@@ -38,6 +44,8 @@ func (l *chunkTracker) chunk(it *item, prefix, id string) {
 		it.key, it.class = stream.key, classDelta
 		return
 	}
+	// The chunk continues no open stream. So it closes the previous stream of its agent, and acts like a START event: it is
+	// strict, which means that both sides must have it at the same position.
 	it.class = classStrict
 	l.close(it)
 	if id == "" {
@@ -52,6 +60,8 @@ func (l *chunkTracker) chunk(it *item, prefix, id string) {
 	l.open = append(l.open, chunkStream{it.typ, it.lane, it.key})
 }
 
+// find returns the open stream that a chunk continues, or nil. named says that the chunk has an id, from which key was
+// made. A chunk without an id continues the stream of its own agent or subagent.
 func (l *chunkTracker) find(it *item, key string, named bool) *chunkStream {
 	var only *chunkStream
 	n := 0
@@ -65,6 +75,8 @@ func (l *chunkTracker) find(it *item, key string, named bool) *chunkStream {
 			only, n = s, n+1
 		}
 	}
+	// The chunk names neither an id nor a subagent, and the run's own agent has no such stream. If exactly one subagent has
+	// an open stream of this type, the chunk belongs to that stream.
 	if it.lane == "" && n == 1 {
 		return only
 	}

@@ -13,9 +13,11 @@ import (
 // correct. run must be the state of the run when the log was read.
 func Ending(ctx context.Context, log Stored, run event.Run, err error) error {
 	var d *event.Diverged
+	// Only a lost or a cancelled run is checked for closing events of the cluster.
 	if !errors.As(err, &d) || !run.Ended || run.Status != event.StatusLost && run.Status != event.StatusCancelled {
 		return err
 	}
+	// From the first difference on, the log must have only closing events. Otherwise the replay really differs.
 	for at := d.Offset; at < run.Tail; at++ {
 		rec, ok, readErr := log.Record(ctx, at)
 		if readErr != nil || !ok || !closes(rec.Raw) {
@@ -38,6 +40,7 @@ func closes(raw []byte) bool {
 	case event.TypeRunFinished:
 		return e.Header.Outcome == event.OutcomeCancelled
 	case event.TypeToolCallResult:
+		// The cluster gives each open tool call a result that is marked as interrupted.
 		var f struct {
 			Metadata struct {
 				Interrupted bool `json:"interrupted"`

@@ -2,7 +2,8 @@ package alignment
 
 import "github.com/runlog/runlog/event"
 
-// This file decides whether a replayed event is the same as a stored one, apart from its delta.
+// A new host can replay a run: it sends all events again, and each is compared with the stored one. This file decides
+// whether the two are the same, apart from their deltas. It also gives a hint if they differ only in their ids.
 
 // comparedField is a field that must be equal in two events if they are the same.
 type comparedField struct {
@@ -101,6 +102,7 @@ func differ(stored, replayed *item, runIDs map[string]string) (d difference, dif
 		return difference{field: "type"}, true
 	}
 	fields, known := compared[stored.typ]
+	// The table lists no fields for this type, or one event is a chunk that belongs to no message or tool call.
 	if !known || stored.orphanChunk || replayed.orphanChunk {
 		return differAnywhere(stored, replayed)
 	}
@@ -124,6 +126,7 @@ func sameField(f comparedField, stored, replayed []byte, runIDs map[string]strin
 	if replayed == nil && f.optional {
 		return true
 	}
+	// The stored event omits runId or threadId, and the replayed one has it. Then it must be the id of this run or thread.
 	if stored == nil && f.optional && f.id {
 		id, known := runIDs[f.name]
 		return !known || textOf(replayed) == id

@@ -6,6 +6,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A replay and the stored log are compared event by event. This file parses an event of either side into an item, which
+// says how far the event may move. A "text" is the joined deltas of one message, reasoning or tool call. A "chunk stream"
+// is such a text that is sent as *_CHUNK events, without START and END.
+
 // class says how an event is aligned.
 type class uint8
 
@@ -23,25 +27,27 @@ type item struct {
 	typ         event.Type
 	fields      []jsonField
 	class       class
-	lane        string
-	opens       bool // a chunk that opens its stream: it has a strict part and a delta
-	orphanChunk bool // a chunk without a stream
+	lane        string // the id of the event's subagent; empty: the run's own agent
+	opens       bool   // a chunk that opens its stream: it has a strict part and a delta
+	orphanChunk bool   // a chunk without a stream
 
 	// key names the text to which the delta belongs. It contains the id of the message or call.
 	// Its first letter says which: "m" a message, "r" its reasoning, "t" a tool call.
 	key string
-	// body is the delta as written. text is the delta in normal form. done is how many bytes of text the log already
-	// has.
+	// body is the delta as written in the JSON. text is the same delta in the normal form of [units], in which texts are
+	// compared. done is how many bytes of text the log already has.
 	body []byte
 	text []byte
 	done int
 
-	// bounds lists the texts whose deltas cannot pass this event. No delta can pass a barrier. closes lists the texts
-	// among them whose chunk stream the event ends.
+	// bounds has the keys of the texts whose deltas cannot move past this event. For example, all deltas of a message must
+	// come before its TEXT_MESSAGE_END. closes lists those of these texts whose chunk stream the event ends. If barrier is
+	// set, no delta of any text can move past the event.
 	bounds  []string
 	closes  []string
 	barrier bool
-	// strictMatched says that the log has the strict part, and only text is left to compare.
+	// strictMatched is set when the log's strict event has matched this one. For a chunk that opens its stream, the delta
+	// is then still left to compare.
 	strictMatched bool
 	// seq numbers strict stored items.
 	seq uint64
@@ -80,6 +86,7 @@ func newItem(e event.Event, chunks *chunkTracker) *item {
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
 		it.barrier = true // a snapshot replaces texts, so text before it differs from text after it
 	}
+	// For a chunk, the class and the key depend on which streams are open, so the tracker sets them.
 	chunks.take(it)
 	if it.class == classDelta || it.opens {
 		it.body = bodyOf(valueOf(it.fields, "delta"))
@@ -88,7 +95,8 @@ func newItem(e event.Event, chunks *chunkTracker) *item {
 	return it
 }
 
-// rest returns the event with only the text that the log does not have.
+// rest returns the event with only the text that the log does not have. If the log ends with "Hel" and the delta is
+// "Hello", the result has the delta "lo". All other bytes of the event stay as they are.
 func (it *item) rest() event.Event {
 	if it.done == 0 {
 		return it.event
@@ -104,6 +112,7 @@ func (it *item) rest() event.Event {
 // liveHash returns a hash that identifies a CUSTOM or RAW event.
 func (it *item) liveHash() event.IDHash {
 	dst := append(make([]byte, 0, len(it.event.Raw)+8), byte(it.typ))
+	// Each compared field adds "+" and its value, or "-" if it is absent.
 	for _, f := range compared[it.typ] {
 		if v := valueOf(it.fields, f.name); v != nil {
 			dst = appendNormal(append(dst, '+'), v)

@@ -72,7 +72,8 @@ func bodyOf(value []byte) []byte {
 	return value[1 : len(value)-1]
 }
 
-// textOf returns the decoded text of a JSON string, in the normal form of [units].
+// textOf returns the decoded text of a JSON string, in the normal form of [units]. In that form, a character has the
+// same bytes whether or not it was written as an escape.
 func textOf(value []byte) string { return string(units(bodyOf(value))) }
 
 // sameJSON reports whether two JSON values mean the same. The order of fields does not matter. Strings are compared by
@@ -124,8 +125,8 @@ func appendText(dst, s []byte) []byte {
 	return append(append(dst, ':'), s...)
 }
 
-// appendDecimal appends a number as sign, significant digits and power of ten. Numbers with an extreme exponent, which
-// no program uses on purpose, are kept as written.
+// appendDecimal appends a number as sign, significant digits and power of ten: 1.50 and 15E-1 both become 15e-1. Numbers
+// with an extreme exponent, which no program uses on purpose, are kept as written.
 func appendDecimal(dst []byte, s string) []byte {
 	rest, negative := strings.CutPrefix(s, "-")
 	mantissa, exponent := rest, 0

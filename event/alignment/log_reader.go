@@ -9,6 +9,10 @@ import (
 
 // A replay can divide and interleave its deltas differently from the log. So the aligner reads ahead in the log, and buffers
 // the stored events until the replay has reproduced them. This file has that buffer.
+//
+// It keeps three classes of events apart. "Strict" events, such as START and END, must come in the same order on both
+// sides. Deltas are buffered as the "text" of their message or tool call, which a key names. "Live" events are CUSTOM and
+// RAW, which either side may lack. A "barrier" is a strict event that no delta can pass, such as RUN_FINISHED.
 
 // Stored is a run's log as an alignment reads it: each record once, from the first one.
 type Stored interface {
@@ -101,11 +105,14 @@ func (a *Aligner) buffer(it *item) {
 		s.seq++
 		it.seq = s.seq
 		s.strict = append(s.strict, it)
+		// Mark the event's position in each text that it begins or ends, so that no delta can be matched across it.
 		for _, key := range it.bounds {
 			s.texts[key] = append(s.texts[key], segment{it: it})
 		}
 		s.bytes += len(it.event.Raw)
 	default:
+		// The event is a delta. It can also have ended a chunk stream, which is a text that was sent as *_CHUNK events. Then
+		// that text gets a bound, too.
 		for _, key := range it.closes {
 			// But not if the replay has already passed that stream: it would never reach the bound.
 			if a.chunks.has(key) || len(s.texts[key]) > 0 {
@@ -159,7 +166,8 @@ func (s *readAhead) firstText() *item {
 	return first
 }
 
-// passLive forgets the CUSTOM and RAW events before a strict item. If the item is not stored, it forgets all of them.
+// passLive forgets the buffered CUSTOM and RAW events that come before the strict item with the number before, and counts
+// them as skipped: the replay has left them out. With math.MaxUint64, it forgets all of them.
 func (a *Aligner) passLive(before uint64) {
 	s := &a.ahead
 	n := 0
@@ -172,7 +180,7 @@ func (a *Aligner) passLive(before uint64) {
 	}
 }
 
-// takeLive finds a CUSTOM or RAW event between the last matched strict event and the next one.
+// takeLive finds a CUSTOM or RAW event between the last matched strict event and the next one, and removes it from the buffer.
 func (s *readAhead) takeLive(hash event.IDHash) bool {
 	for i, l := range s.live {
 		if len(s.strict) > 0 && l.seq >= s.strict[0].seq {

@@ -9,6 +9,11 @@ import (
 
 // This file finds each replayed event in the log. Each class of event has its own rule: strict events must come in the same
 // order, deltas must continue the same text, and CUSTOM and RAW events may be missing.
+//
+// "Strict" are events such as START and END, and "live" are CUSTOM and RAW. a.ahead buffers the stored events that the replay
+// has not reproduced yet: the strict ones in order, and for each message or tool call its text. A "bound" marks the position
+// of an event in such a text, and no delta may pass it. a.ready has the replayed events that the log lacks. Once it has one,
+// the log's end was reached, and no more records are read.
 
 // match finds an item in the log, or adds it to the ready items.
 func (a *Aligner) match(ctx context.Context, it *item) (Verdict, error) {
@@ -23,8 +28,10 @@ func (a *Aligner) match(ctx context.Context, it *item) (Verdict, error) {
 	return a.matchDelta(ctx, it)
 }
 
-// append adds an item to the ready items.
+// append adds an item to the ready items, which will be appended to the log.
 func (a *Aligner) append(it *item) (Verdict, error) {
+	// The log has events that the replay has not sent yet, for example because it interleaves two texts differently. The
+	// item must wait until the replay has reproduced them.
 	if !a.ahead.caughtUp() {
 		if a.readyBytes > maxAheadBytes {
 			return 0, a.tooFarApart(it)
@@ -41,9 +48,10 @@ func (a *Aligner) append(it *item) (Verdict, error) {
 	return VerdictAppend, nil
 }
 
-// endsUnreachedStream reports whether a waiting event would end a chunk stream that is open in the log, but that the replay has
-// not reached yet. That stream could then not continue.
+// endsUnreachedStream reports whether appending the item would end a chunk stream (a text that is sent as *_CHUNK events) that
+// is open in the log, but that the item does not end in the replay. That stream could then not continue.
 func (a *Aligner) endsUnreachedStream(it *item) bool {
+	// Try the event on a copy of the log's tracker, and compare what it closes there with what it has closed in the replay.
 	chunks := chunkTracker{open: slices.Clone(a.ahead.chunks.open)}
 	there := item{typ: it.typ, fields: it.fields, lane: it.lane}
 	chunks.take(&there)
@@ -58,6 +66,7 @@ func (a *Aligner) endsUnreachedStream(it *item) bool {
 // matchStrict compares a strict event with the next strict event of the log. At the log's end, the event is appended.
 func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
+	// Read ahead until the buffer has a strict event, or the log ends.
 	for len(s.strict) == 0 {
 		var read *item
 		var err error
@@ -69,6 +78,7 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 		if read != nil {
 			continue
 		}
+		// The log has no further strict event, so this one is new.
 		if err := a.checkTextBefore(it, it); err != nil {
 			return 0, err
 		}
@@ -82,6 +92,7 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 	if err := a.checkTextBefore(stored, it); err != nil {
 		return 0, err
 	}
+	// The events match. Remove the stored event's bounds from their texts, with any earlier bounds that are left.
 	for _, key := range stored.bounds {
 		for reached := false; !reached && len(s.texts[key]) > 0; s.shift(key) {
 			reached = s.texts[key][0].it == stored
@@ -93,16 +104,19 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 	if len(stored.text) == 0 {
 		a.matched++ // otherwise it counts when its text is reproduced
 	}
+	// A chunk that opens its stream is strict, and also has a delta, which is compared next.
 	if it.strictMatched = true; len(it.text) == 0 {
 		return VerdictHeld, nil
 	}
 	return a.matchDelta(ctx, it)
 }
 
-// checkTextBefore checks the text before a strict event: the log must not have text there that the replay sends only after this
-// event. bound is the stored event, or the replayed one if the log does not have it.
+// checkTextBefore is called when the replay sends the strict event it. It fails if the log has text before that event which the
+// replay has not sent yet, such as a last delta before TEXT_MESSAGE_END. bound is the stored counterpart of the event, or the
+// replayed event itself if the log has none.
 func (a *Aligner) checkTextBefore(bound, it *item) error {
 	s := &a.ahead
+	// A barrier, such as RUN_FINISHED, concerns all texts. pieces counts the stored deltas that are not reproduced yet.
 	if bound.barrier && s.pieces > 0 {
 		return diverged(s.firstText(), it, "delta", "")
 	}
@@ -145,6 +159,7 @@ func (a *Aligner) matchDelta(ctx context.Context, it *item) (Verdict, error) {
 			}
 			continue
 		}
+		// The buffer has no more of this text, and ends with a barrier, such as RUN_FINISHED. So the replay has too much text.
 		if s.blocked() {
 			return 0, diverged(s.strict[len(s.strict)-1], it, "delta", "")
 		}
@@ -164,6 +179,7 @@ func (a *Aligner) matchDelta(ctx context.Context, it *item) (Verdict, error) {
 
 // compareText compares the rest of a replayed delta with the next stored text of its id.
 func (a *Aligner) compareText(it *item, seg *segment) error {
+	// The segment is a bound: the stored text ends here, but the replayed one continues.
 	if seg.text == nil {
 		return diverged(seg.it, it, "delta", "")
 	}
@@ -177,7 +193,7 @@ func (a *Aligner) compareText(it *item, seg *segment) error {
 	}
 	it.done += n
 	if seg.text = seg.text[n:]; len(seg.text) == 0 {
-		seg.text = emptyText // it was text, not a bound
+		seg.text = emptyText // not nil, so that shift does not take it for a bound
 		a.ahead.shift(it.key)
 		a.matched++
 	}
@@ -191,6 +207,7 @@ var emptyText = []byte{}
 func (a *Aligner) matchEmpty(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
 	for {
+		// The replay is still inside the log, so the empty delta is dropped.
 		if !s.caughtUp() && len(a.ready) == 0 {
 			return VerdictHeld, nil
 		}
@@ -203,13 +220,15 @@ func (a *Aligner) matchEmpty(ctx context.Context, it *item) (Verdict, error) {
 			return 0, err
 		case read == nil:
 			return a.append(it)
+		// The log has the same empty delta.
 		case read.class == classDelta && len(read.text) == 0 && read.typ == it.typ && read.key == it.key:
 			return VerdictHeld, nil
 		}
 	}
 }
 
-// matchLive looks for a CUSTOM or RAW event between the strict events around it.
+// matchLive looks for a CUSTOM or RAW event between the strict events around it. If the log lacks the event, it can only be
+// appended at the log's end. At an earlier position, it is dropped and counted as lacking.
 func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
 	s := &a.ahead
 	hash := it.liveHash()
@@ -220,14 +239,17 @@ func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
 	if len(a.ready) > 0 {
 		return a.append(it)
 	}
+	// The event is not in the buffer. Read ahead to the next strict event, but no further than the limits of the search.
 	from, held := s.next, s.bytes
 	for len(s.strict) == 0 && s.next-from < searchRecords && s.bytes-held < searchBytes {
 		read, err := a.readNext(ctx, it)
 		switch {
 		case err != nil:
 			return 0, err
+		// The log ends here, and the replay has reproduced all of it.
 		case read == nil && s.caughtUp():
 			return a.append(it)
+		// The log ends here, but has text that the replay has not sent yet. So the event belongs before the end.
 		case read == nil:
 			a.lacking++
 			return VerdictLacking, nil

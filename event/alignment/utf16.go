@@ -22,6 +22,7 @@ func units(body []byte) []byte {
 	for len(body) > 0 {
 		var u [2]uint16
 		n, two := unitsAt(body, &u)
+		// An ASCII character, or one byte of a UTF-8 character within the BMP, is already in normal form.
 		if n == 1 && body[0] < 0xf0 && body[0] != '\\' {
 			out = append(out, body[0])
 		} else {
@@ -35,7 +36,8 @@ func units(body []byte) []byte {
 	return out
 }
 
-// rewritten reports whether the normal form of body differs from body.
+// rewritten reports whether the normal form of body can differ from body: it has an escape, or a byte from 0xf0 on, which
+// begins a character outside the BMP.
 func rewritten(body []byte) bool {
 	if bytes.IndexByte(body, '\\') >= 0 {
 		return true
@@ -67,6 +69,7 @@ func unitsAt(body []byte, u *[2]uint16) (n int, two bool) {
 			u[0] = uint16(r)
 			return size, false
 		}
+		// Split the character into its surrogate pair.
 		r -= 0x10000
 		u[0], u[1] = uint16(0xd800+r>>10), uint16(0xdc00+r&0x3ff)
 		return size, true
@@ -84,6 +87,7 @@ func hexDigit(c byte) byte {
 	return c - 'A' + 10
 }
 
+// appendUnit encodes one UTF-16 unit in one to three bytes, as UTF-8 encodes a code point of that number.
 func appendUnit(out []byte, u uint16) []byte {
 	switch {
 	case u < 0x80:
@@ -113,6 +117,7 @@ func afterUnits(body []byte, n int) []byte {
 		switch {
 		case size == 1:
 			n--
+		// The cut is between the two halves of a surrogate pair. The second half alone can only be written as an escape.
 		case two && n == unitSize(u[0]):
 			return append(appendEscape(nil, u[1]), body[size:]...)
 		case two:

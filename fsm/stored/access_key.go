@@ -11,6 +11,9 @@ import (
 )
 
 // This file has the stored form of access keys. Each node also keeps all of them in memory.
+//
+// An access key is a key pair, of which the cluster stores only the public half. After a rotation, the replaced halves stay valid
+// for a time. A grant "fixes" values, such as the agent or a priority, if the runs that are created with it must have them.
 
 const (
 	accessKeyVersion = 1
@@ -19,7 +22,7 @@ const (
 	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority: only clusters of event.LevelJobs have it
 )
 
-// AccessKeyKey is the key of an access key. A revoked one is overwritten with [Forgotten].
+// AccessKeyKey is the database key of an access key. The value of a revoked one is overwritten with [Forgotten].
 func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, id...) }
 
 // EncodeAccessKey returns the stored form. The id is in the key.
@@ -39,6 +42,7 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 //     0: current
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
+	// Use the oldest version that can hold the grants, so that older nodes can read the key.
 	switch event.LevelOfGrants(k.Grants) {
 	case event.LevelJobs:
 		e.Byte(accessKeyVersionJobs)
@@ -71,6 +75,7 @@ func decodeAccessKey(id event.KeyID, b []byte) (*event.Key, error) {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	k.Creator, k.CreatedAt, k.ExpiresAt = event.KeyID(d.Text()), event.Time(d.Varint()), (*event.Time)(d.optionalVarint())
+	// Count takes the least size of an element: 32 bytes of key, and a varint.
 	k.Halves = make([]event.KeyHalf, d.Count(33))
 	for i := range k.Halves {
 		copy(k.Halves[i].Public[:], d.Take(32))

@@ -48,6 +48,7 @@ func decodeAgents(b []byte) (*event.Agents, error) {
 		return nil, unknownVersion("the settings of agents", v, agentsVersion)
 	}
 	a := &event.Agents{Paused: d.Flag(), Named: make(map[event.AgentName]event.AgentSettings)}
+	// Count takes the least size of an element: one byte for each of its four fields.
 	for range d.Count(4) {
 		name := event.AgentName(d.Text())
 		a.Named[name] = event.AgentSettings{Paused: d.Flag(), Concurrency: int(d.Uvarint()), KeepWaiting: d.Flag()}

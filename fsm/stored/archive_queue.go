@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// The index of waiting runs has the ended runs that are in no pack, sorted by their end. It belongs to this node. Flushes
-// keep it current from the time at which the archive is first enabled. Older runs, and the runs of an export, are added
+// The leader moves ended runs into packs, which are objects in the archive's bucket. The index of waiting runs is the queue for
+// that: it has the ended runs that are in no pack, sorted by their end. It belongs to this node. Flushes keep it current from the
+// time at which the archive is first enabled. Older runs, and the runs of a state that came from a snapshot or a backup, are added
 // when the index is first needed: see [Store.IndexWaiting].
 
 // waitingMark is the key that says whether the index is complete, and at which head building it continues.
@@ -64,6 +65,7 @@ func (st *Store) IndexWaiting(limit int) error {
 		}
 		w := Writer{To: txn}
 		err = badgerdb.ScanFrom(txn, []byte{KeyHead}, from, func(key, value []byte) (bool, error) {
+			// The key with a zero byte appended is the next possible key, at which the next call continues.
 			from = append(key, 0)
 			limit--
 			if IsDeleted(value) {
@@ -72,6 +74,7 @@ func (st *Store) IndexWaiting(limit int) error {
 			h, err := DecodeHead(value)
 			if r := (&Run{Head: h}); err == nil && r.Ended() {
 				var p *Pointer
+				// A run with a pointer is in a pack already.
 				if p, err = GetPointer(txn, r.SID); p == nil {
 					w.Put(waitingKey(r), nil)
 				}
@@ -81,6 +84,7 @@ func (st *Store) IndexWaiting(limit int) error {
 		if err != nil {
 			return err
 		}
+		// If the limit is not used up, the scan has reached the last head, and the index is complete.
 		w.Put(waitingMark, append(encoding.AppendFlag(nil, limit > 0), from...))
 		return w.Err
 	})
@@ -88,9 +92,11 @@ func (st *Store) IndexWaiting(limit int) error {
 
 // EachWaiting calls f with at most limit waiting runs, in the order of their ends.
 func EachWaiting(txn *badger.Txn, limit int, f func(*Run)) error {
+	// The scan begins after waitingMark, which has the same first byte. Each round reads as many runs as one pack can have.
 	for from := []byte{keyWaiting, 0}; limit > 0; {
 		var sids []StreamID
 		err := badgerdb.ScanFrom(txn, []byte{keyWaiting}, from, func(key, _ []byte) (bool, error) {
+			// The run's stream id follows the key's kind (1 byte) and the time (8 bytes).
 			sids, from = append(sids, StreamID(key[9:])), append(key, 0)
 			return len(sids) < event.MaxPackRuns, nil
 		})

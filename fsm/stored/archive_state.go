@@ -10,8 +10,13 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Archive is the replicated state of the archive, without its packs and pointers. Its size is limited. Its slices are
-// never changed in place, so a copy stays valid.
+// The archive is a bucket with packs, which are objects with many ended runs, and with the continuous backup: bases, which are
+// copies of the state, and log objects. The leader writes an "owner token" to it, by which it notices if another cluster uses the
+// same folder.
+
+// Archive is the replicated state of the archive: its setting, its counts, the owner tokens, and the deletions whose content it can
+// still have. The packs and the pointers to them have keys of their own. Its size is limited. Its slices are never changed in
+// place, so a copy stays valid.
 type Archive struct {
 	Enabled     bool
 	KeepLocalMs int64
@@ -55,7 +60,8 @@ func NewArchive() *Archive { return &Archive{KeepLocalMs: event.DefaultKeepLocal
 // Knows reports whether a leader of this cluster has committed the owner token.
 func (a *Archive) Knows(token string) bool { return slices.Contains(a.tokens, token) }
 
-// Claim adds an owner token. If there are too many, it forgets the oldest that is not the one found in the archive.
+// Claim adds an owner token. found is the token that is in the bucket now. If there are too many tokens, Claim forgets the oldest
+// other one.
 func (a *Archive) Claim(token, found string) {
 	a.tokens = append(slices.Clone(a.tokens), token)
 	if len(a.tokens) > maxTokens {
@@ -80,6 +86,7 @@ func (a *Archive) OldestErasure() (at event.Time, ok bool) {
 // NoteErasure records a deletion.
 func (a *Archive) NoteErasure(now event.Time, index uint64) {
 	a.erasures = slices.Clone(a.erasures)
+	// The deletion joins the last group if that began less than an hour ago, or if there is no room for another group.
 	if n := len(a.erasures); n == maxErasures || n > 0 && now < a.erasures[n-1].first+ChangesHour {
 		a.erasures[n-1].last, a.erasures[n-1].index = now, index
 		return
@@ -87,9 +94,10 @@ func (a *Archive) NoteErasure(now event.Time, index uint64) {
 	a.erasures = append(a.erasures, erasure{now, now, index})
 }
 
-// Erasable returns the value for [event.ForgetPacks.ErasedThrough], or 0 if that would change nothing. Bases and log
-// objects have no content that was deleted up to the log index through. staleSince is the oldest [Pack.StaleSince] of the
-// packs that are still in the archive, or 0.
+// Erasable returns the log index up to which the recorded deletions have left the archive, for [event.ForgetPacks.ErasedThrough].
+// It is 0 if none has. The caller passes two facts. The continuous backup has no content that was deleted up to the log index
+// through. And staleSince is the oldest [Pack.StaleSince] of the packs that are still in the archive, or 0: a pack can still have
+// what was deleted from that time on.
 func (a *Archive) Erasable(through uint64, staleSince event.Time) (index uint64) {
 	for _, x := range a.erasures {
 		if x.index > through || staleSince != 0 && x.last >= staleSince {

@@ -17,7 +17,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A backup: an export in an envelope that tells where it comes from and where it ends.
+// This file writes and checks backups. A backup is an export, which is the whole replicated state, between a header that says
+// where it comes from and a trailer with a checksum:
 //
 //	magic     8 bytes   "RUNLOGB1"
 //	length    uint32    of the header, big endian as all numbers
@@ -62,7 +63,8 @@ type BackupInfo struct {
 	Paused   bool   `json:"-"`
 }
 
-// WasSecure reports whether a restored backup is of a secure cluster. If the header does not say it, an access key does.
+// WasSecure reports whether a restored backup is of a secure cluster. If the header does not say it, the cluster counts as
+// secure if it has an access key.
 func (i *BackupInfo) WasSecure() bool {
 	if i.Secure != nil {
 		return *i.Secure
@@ -91,6 +93,7 @@ func (st *Store) BackupReading(ctx context.Context, w io.Writer, level event.Lev
 	return b.trailer()
 }
 
+// backupWriter passes bytes on to w, and keeps their number and their checksum for the trailer.
 type backupWriter struct {
 	w      io.Writer
 	digest *xxhash.Digest
@@ -154,6 +157,7 @@ func backupSize(f *os.File) (int64, error) {
 		return 0, cmp.Or(err, errLast)
 	}
 	head := string(first)
+	// One of the two marks is enough, because the other end can be damaged. A file can also be cut off within the first mark.
 	if strings.HasPrefix(backupMagic, head[:min(len(head), len(backupMagic))]) || bytes.HasPrefix(last, []byte(backupEnd)) {
 		return size, nil
 	}
@@ -187,6 +191,7 @@ func OpenBackup(f *os.File) (info BackupInfo, export io.Reader, err error) {
 	if string(trailer[:8]) != backupEnd || binary.BigEndian.Uint64(trailer[8:]) != uint64(size-trailerBytes) {
 		return bad("the backup was cut off, or has more bytes at its end")
 	}
+	// The checksum covers all bytes except its own 8.
 	digest := xxhash.New()
 	if _, err := io.Copy(digest, io.NewSectionReader(f, 0, size-8)); err != nil {
 		return info, nil, err
@@ -199,6 +204,7 @@ func OpenBackup(f *os.File) (info BackupInfo, export io.Reader, err error) {
 		return info, nil, err
 	}
 	n := int64(binary.BigEndian.Uint32(head[8:]))
+	// The checksum is correct, so a header that cannot be read is no damage. It comes from a newer version.
 	if string(head[:8]) != backupMagic || n > maxHeaderSize || int64(len(head))+n > size-trailerBytes {
 		return info, nil, errBackupVersion
 	}

@@ -7,12 +7,17 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A run can "call" a child run. Each call has its own thread, whose id is that of the caller's thread with a suffix. So the calls
+// form a tree of threads. This file tracks that tree, and the deferred children, which start only after their caller has ended.
+// An "asker" is a child that has ended with an interrupt that is still pending.
+
 // LiveCalls is the tree of the calls in which something can still happen. A call is live if its child is open or has a pending
 // interrupt, or if a call below it is live. With this tree, a cancel finds its descendants without reading ended children.
 // It is derived from the heads of runs, and is only in memory.
 type LiveCalls struct {
-	below       map[event.ThreadID]map[event.ThreadID]int // by a caller's thread: the number of such children in and below each call
-	interrupted map[event.ThreadID][]StreamID             // in order of creation
+	// below[caller][call] is the number of open or interrupted children in the thread call and in all calls below it.
+	below       map[event.ThreadID]map[event.ThreadID]int
+	interrupted map[event.ThreadID][]StreamID // the askers of each thread, in order of creation
 }
 
 // Below returns the threads of the live calls from a thread, sorted.
@@ -44,6 +49,7 @@ func (l *LiveCalls) count(thread event.ThreadID, by int) {
 	}
 }
 
+// setInterrupted adds r to the askers of its thread, or removes it. The list is copied, because callers can still use the old one.
 func (l *LiveCalls) setInterrupted(r *Run, pending bool) {
 	list := l.interrupted[r.Thread]
 	at, listed := slices.BinarySearchFunc(list, r.SID, func(a, b StreamID) int { return slices.Compare(a[:], b[:]) })
@@ -94,6 +100,7 @@ func (o *OpenRuns) DeferredOn(caller event.RunID) (statuses event.StatusSet) {
 // CleansUpAfterFailure reports whether a deferred child becomes ready if an open run fails together with its open descendants.
 func (o *OpenRuns) CleansUpAfterFailure(caller event.RunID) bool {
 	return slices.ContainsFunc(o.Called(caller), func(e *OpenRun) bool {
+		// Await.Caller is set for a deferred child that still waits for its caller's end. DeferOn has the statuses that start it.
 		if e.dispatch.Await.Caller {
 			return e.dispatch.DeferOn.Has(event.StatusFailed)
 		}

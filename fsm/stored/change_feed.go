@@ -6,9 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The stream of changes is a log of records, like that of a run. Its stream id is [ChangesID], which no command creates.
-// Apply decides by log time alone which changes are kept, so all nodes keep the same ones. It removes the changes of an
-// hour together, when the last of them is older than changesKept.
+// The stream of changes (the change feed) tells readers when runs are created, get a host, end, and so on. It is a log of records,
+// like that of a run. Its stream id is [ChangesID], which no command creates. Apply decides by log time alone which changes are
+// kept, so all nodes keep the same ones. It removes the changes of an hour together, when the last of them is older than changesKept.
 const (
 	changesKept = 24 * ChangesHour
 	ChangesHour = event.Time(60 * 60 * 1000)
@@ -65,6 +65,7 @@ func (c *ChangeLog) Trim(now event.Time) {
 	}
 	hour := now / ChangesHour
 	if len(hours) == 0 || hours[len(hours)-1].hour != hour {
+		// Limiting the capacity makes append copy, because older copies of Meta share the array.
 		hours = append(hours[:len(hours):len(hours)], changeHour{hour, c.Tail})
 	}
 	c.hours, c.First = hours, hours[0].first
@@ -80,7 +81,8 @@ func (s *Store) FirstChange() (first event.Offset, err error) {
 	return first, err
 }
 
-// SkipChanges empties the stream of changes, and lets it continue n offsets after its tail.
+// SkipChanges empties the stream of changes, and lets it continue n offsets after its tail. A restore does this, so that no
+// offset that a reader already has is used again.
 func (o *Overlay) SkipChanges(n event.Offset) {
 	c := &o.Meta.Changes
 	c.Tail += n

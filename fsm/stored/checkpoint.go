@@ -57,6 +57,7 @@ func (st *Store) WriteCheckpoint(prefix []byte, at event.Offset, state []byte) e
 // the offset of the checkpoint that cannot be read.
 func (st *Store) ReadCheckpoint(prefix []byte, limit event.Offset) (state []byte, at event.Offset, err error) {
 	err = st.View(func(txn *badger.Txn) error {
+		// Only part 0 shows that a checkpoint is complete. After the prefix, a key has the offset (8 bytes) and the part (2 bytes).
 		key := badgerdb.LastKey(txn, prefix, checkpointKey(prefix, limit, 0), func(key []byte) bool {
 			return len(key) == len(prefix)+10 && binary.BigEndian.Uint16(key[len(prefix)+8:]) == 0
 		})
@@ -65,6 +66,7 @@ func (st *Store) ReadCheckpoint(prefix []byte, limit event.Offset) (state []byte
 		}
 		at = event.Offset(binary.BigEndian.Uint64(key[len(prefix):]))
 		var packed []byte
+		// The first part tells the real number of parts.
 		for i, parts := 0, 1; i < parts; i++ {
 			value, err := badgerdb.Get(txn, checkpointKey(prefix, at, i))
 			if err != nil {
@@ -82,7 +84,8 @@ func (st *Store) ReadCheckpoint(prefix []byte, limit event.Offset) (state []byte
 	return state, at, err
 }
 
-// AnyDeleted reports whether the deletion of one of the runs has reached Badger.
+// AnyDeleted reports whether the deletion of one of the runs has reached Badger. A run whose head is missing is not deleted: it
+// is too new to be flushed.
 func (st *Store) AnyDeleted(runs []StreamID) (gone bool, err error) {
 	err = st.View(func(txn *badger.Txn) error {
 		for _, s := range runs {
@@ -90,7 +93,7 @@ func (st *Store) AnyDeleted(runs []StreamID) (gone bool, err error) {
 			if err != nil {
 				return fmt.Errorf("thread checkpoint: %w", err)
 			}
-			gone = gone || found && IsDeleted(value) // else it is not flushed yet
+			gone = gone || found && IsDeleted(value)
 		}
 		return nil
 	})

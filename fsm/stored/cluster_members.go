@@ -5,7 +5,9 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the stored form of the [event.Roster]: the members of the cluster, its level and its eras.
+// This file has the stored form of the [event.Roster]: the members of the cluster, its level and its eras. The level is the version
+// of the rules that all nodes use, and an era is the time between two restores. The roster also has the times of three upgrades,
+// whose rules apply only to later runs. Each version of the stored form has all fields of the versions before it.
 
 // SetRoster records the cluster's roster, which takes about size bytes.
 func (o *Overlay) SetRoster(r *event.Roster, size int) {

@@ -15,7 +15,8 @@ const MaxDecompressed = 256 << 20
 type packer struct {
 	enc *zstd.Encoder
 	dec *zstd.Decoder
-	// large is a semaphore for loading large segments. Otherwise each reader that waits for dec would hold a copy.
+	// large is a semaphore for loading large segments of records. Only a few readers can use dec at once. Without the semaphore,
+	// each of the others would already hold a copy of its segment while it waits.
 	large chan struct{}
 }
 

@@ -10,6 +10,9 @@ import (
 
 // A large event arrives in the Raft log already compressed, as one zstd frame: see [event.CompressedAppend]. This file lets the
 // flush store that frame, so that no node compresses the event again. "Framed" here always means such a zstd frame.
+//
+// A [Chunk] has the records that a run got since the last flush. Ordinary records are in its buffer Buf, and Starts has the position
+// of each. A framed record has an entry in Starts, too, but no bytes in Buf. The chain is the rolling hash over a run's records.
 
 // framedRecord is a record whose event arrived as a zstd frame. Such records are large. So each has its own memory,
 // and is not copied when its chunk grows.
@@ -37,7 +40,8 @@ func (c *Chunk) framedBefore(n int) int {
 	return count
 }
 
-// chainAfter returns the chain after record i, given the one before it.
+// chainAfter returns the chain after record i, given the one before it. A framed record is large, so its chain is not computed
+// again.
 func (c *Chunk) chainAfter(i int, before uint64) uint64 {
 	if record := c.unframed(i, i+1); len(record) > 0 {
 		return chainNext(before, record)
@@ -45,7 +49,7 @@ func (c *Chunk) chainAfter(i int, before uint64) uint64 {
 	return c.framed[c.framedBefore(i)].chain
 }
 
-// frameOverhead is more than a frame with only the header of a record.
+// frameOverhead is an upper bound for the size of a zstd frame that contains only the header of a record.
 const frameOverhead = 48
 
 // appendFrames appends the records [from, to), which have size bytes, as the content of a segment of version segmentFramed.
@@ -57,6 +61,8 @@ func (c *Chunk) appendFrames(value []byte, p *packer, frames [][]byte, from, to,
 		room += frameOverhead + len(frame)
 	}
 	value = binary.AppendUvarint(slices.Grow(value, room), uint64(size))
+	// The frame has only the event. So the record's header (epoch, time and length) is compressed together with the ordinary
+	// records before it. Decompressing all frames in order then gives the records as they are.
 	for i := first; i < end; i++ {
 		f := c.framed[i]
 		r, n := ReadRecord(f.record)

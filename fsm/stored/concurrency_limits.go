@@ -8,7 +8,11 @@ import (
 )
 
 // A run can have a concurrency limit: a key, and the most runs with that key that may have a host. Each of those uses a slot.
-// This file counts the used slots of each key, and orders the runs that wait for one.
+// This file counts the used slots of each key, and orders the runs that wait for one. Each run brings its own maximum, Max, so
+// runs with the same key can have different ones.
+//
+// In exported names, a "place" is a slot. A run with a host has its slot (PlaceTaken), has yielded it while it waits for its children
+// (PlaceYielded), or waits to get it back (PlaceWanted). PlacedWith reports whether a run with that lease is in one of these states.
 
 // limits has the open runs with a limit, by its key. It is derived from their heads, and is only in memory.
 type limits map[event.LimitKey]*limitGroup
@@ -17,7 +21,8 @@ type limits map[event.LimitKey]*limitGroup
 type limitGroup struct {
 	hosted  [event.PlaceWanted + 1]int // the runs whose lease is held or has expired, by the state of their slot
 	waiting map[int][]*OpenRun         // the others by their Max, in order of creation
-	// filling has, for each number of used slots, the values of Max whose waiting runs are enough to fill their free slots.
+	// filling lets LastFitting avoid a search through all values of Max. filling[n] has each Max whose waiting runs are enough to
+	// fill the free slots while n slots are used. For example, with two waiting runs of Max 5, filling[3] and filling[4] contain 5.
 	filling map[int][]int
 }
 
@@ -27,6 +32,7 @@ func (g *limitGroup) usedSlots() int { return g.hosted[event.PlaceTaken] + g.hos
 func bySID(a, b *OpenRun) int { return cmp.Compare(a.SID.Order(), b.SID.Order()) }
 
 func (l limits) add(e *OpenRun) {
+	// Deferred means that the run still waits for something else, such as a time or its thread.
 	if !e.dispatch.Limited() || e.dispatch.Deferred() {
 		return
 	}
@@ -66,6 +72,7 @@ func (l limits) remove(e *OpenRun) {
 
 func (g *limitGroup) removeWaiting(e *OpenRun, most int) {
 	list := g.waiting[most]
+	// With one run less, the list is too short for the entry of filling that its last run has added.
 	used := most - len(list)
 	if others := slices.DeleteFunc(g.filling[used], func(m int) bool { return m == most }); len(others) > 0 {
 		g.filling[used] = others
@@ -77,7 +84,8 @@ func (g *limitGroup) removeWaiting(e *OpenRun, most int) {
 		return
 	}
 	at, _ := slices.BinarySearchFunc(list, e, bySID)
-	copy(list[1:], list[:at]) // the oldest runs leave first, so moving the older ones costs least
+	// Close the gap from the front. Usually the oldest run leaves, and then nothing has to move.
+	copy(list[1:], list[:at])
 	list[0] = nil
 	g.waiting[most] = list[1:]
 }
@@ -109,7 +117,8 @@ func MayBeLimited(v *event.Run) bool {
 	return v != nil && v.Limit != nil && v.Wait != nil && v.Wait.For == event.WaitHost
 }
 
-// keepsSlot reports whether a run has a slot for its next host.
+// keepsSlot reports whether a run has a slot for its next host. An expired lease keeps its slot, unless the run had given it up.
+// The view does not show that, so the open run is checked.
 func (o *OpenRuns) keepsSlot(v *event.Run) bool {
 	return v.Lease != nil && v.Lease.State.Placed() && !slices.ContainsFunc(o.InThread(v.ThreadID), func(e *OpenRun) bool {
 		return e.ID == v.RunID && !e.dispatch.PlacedWith(e.lease)
@@ -124,6 +133,7 @@ func (o *OpenRuns) LastFitting(key event.LimitKey) (last *OpenRun) {
 		return nil
 	}
 	for _, most := range g.filling[g.usedSlots()] { // in any order: the oldest wins
+		// most-usedSlots slots are free for the runs with this Max. e is the run that gets the last of them.
 		if e := g.waiting[most][most-g.usedSlots()-1]; last == nil || bySID(e, last) < 0 {
 			last = e
 		}

@@ -8,15 +8,18 @@ import (
 )
 
 // An agent can have a concurrency: the most runs that it may have on hosts. Package places counts these slots. This file
-// keeps that count current for the open runs, and shows readers which runs wait for a slot.
+// keeps that count current for the open runs, and shows readers which runs wait for a slot. In names, a "place" is a slot. A
+// [places.Gate] decides from the count and the agents' settings whether a ready run may get a host.
 
 // slotState returns how an open run counts in the concurrency of its agent.
 func (h *Head) slotState() places.State {
 	switch {
+	// Only runs that were created for a claim count.
 	case !h.Offered():
 		return places.Absent
 	case h.Lease == event.LeaseStateHeld:
 		return places.OnHost
+	// A run without a host needs no slot if it is cancelled, or still waits for something else.
 	case h.CancelRequested || h.Dispatch.Deferred():
 		return places.Absent
 	}

@@ -6,16 +6,16 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// leftovers finds the pairs that a node still has, but that are not part of the replicated state. Of a deleted run or
-// stream only the name is replicated. Each node removes the other keys when it has time. If forks still read a deleted
-// log, its records count too.
+// leftovers finds the pairs (keys with their values) that a node still has, but that are not part of the replicated state. Exports
+// and digests must skip them. Of a deleted run or stream only the name is replicated. Each node removes the other keys when it has
+// time. But if forks still read a deleted log, its records stay a part of the state. A fork is a stream that begins with them.
 //
 // It reads the heads alongside the keys that it checks, so its memory does not grow with history.
 type leftovers struct {
 	runs, streams, sources *badgerdb.Cursor
 
 	last            *StreamID // the log that was looked up last; the keys of a log come one after the other
-	deleted, forked bool
+	deleted, forked bool      // of that log: it is deleted; forks still read it
 }
 
 func newLeftovers(txn *badger.Txn) *leftovers {
@@ -50,8 +50,10 @@ func (l *leftovers) has(key, value []byte) (bool, error) {
 	return l.deleted && !(l.forked && (key[0] == KeySegment || key[0] == KeyMerged)), err
 }
 
+// noForks reports whether a stored count of forks, which is a uvarint, is 0.
 func noForks(count []byte) bool { return len(count) == 1 && count[0] == 0 }
 
+// lookUp sets l.deleted and l.forked for a log.
 func (l *leftovers) lookUp(sid StreamID) error {
 	if l.last != nil && *l.last == sid {
 		return nil
@@ -64,8 +66,9 @@ func (l *leftovers) lookUp(sid StreamID) error {
 	if err != nil || hasHead && !IsDeleted(head) {
 		return err
 	}
-	// A state that came from an export has no head for a deleted run that forks have read. The stream of changes has no
-	// head either, but it never has forks.
+	// The head is marked as deleted, or is missing. A missing head has two causes. A state that came from an export has none for a
+	// deleted run that forks have read, but it has the count of forks. The stream of changes has no head either. It never has such a
+	// count, so it is not taken for deleted.
 	count, hadForks, err := l.sources.LookUp(LogKey(KeySource, sid))
 	l.deleted, l.forked = hasHead || hadForks, hadForks && !noForks(count)
 	return err

@@ -22,6 +22,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Uvarint(uint64(d.Limit.Max))
 	e.Varint(int64(d.StartAt))
 	e.Varint(int64(d.Await.Until))
+	// The layout's "message flag" can also have the value 2: see awaitedTurn.
 	e.Byte(awaitedTurn(d.Await))
 	e.Flag(d.Await.Calls)
 	e.Byte(byte(d.Place))
@@ -63,7 +64,7 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 	return v
 }
 
-// The other run of its thread for which a run waits. The numbers are stored.
+// What a run awaits from another run of its thread: a message, or the end of a retry. The numbers are stored.
 const (
 	awaitsMessage = 1
 	awaitsRetry   = 2 // only clusters of event.LevelEndings have it
@@ -87,7 +88,7 @@ func decodeAwait(d *Decoder) event.Await {
 	return event.Await{Until: until, Message: turn == awaitsMessage, Retry: turn == awaitsRetry, Calls: d.Flag()}
 }
 
-// SetDispatch replaces the run's dispatch.
+// SetDispatch replaces the run's dispatch. The zero value is stored as nil.
 func (h *Head) SetDispatch(d event.Dispatch) {
 	if h.Dispatch = nil; d != (event.Dispatch{}) {
 		h.Dispatch = &d
@@ -109,10 +110,12 @@ func (h *Head) Agent() event.AgentName {
 	return h.Dispatch.Agent
 }
 
-// Offered reports whether the run was created for a host to claim: its first event was written without a lease. If more
-// events follow without a lease, and the run has no takeover window, its writer is a host that uses no leases.
+// Offered reports whether the run was created for a host to claim: its first event was written without a lease.
 func (h *Head) Offered() bool {
+	// hosted: the run got a lease at its creation, or a host with a lease wrote its first event. It belongs to that host.
 	hosted := h.CreateEpoch > 0 || h.Dispatch != nil && h.Dispatch.Hosted
+	// A run with only its RUN_STARTED waits for a claim. With more events, it counts only if it has a takeover window, which
+	// each lease sets. Without one, its writer is a host that uses no leases.
 	return !hosted && (h.Tail == 1 || h.Tail > 1 && h.TakeoverMs != nil)
 }
 
@@ -138,6 +141,7 @@ func (h *Head) showDispatch(v *event.Run) {
 // ClaimOrder returns the run's [event.Offer.Order]. A run comes directly after its newest child. Otherwise the end of each
 // child would give the caller a host before the other children, and this host would have to read all steps again.
 func (h *Head) ClaimOrder() uint64 {
+	// Doubling the orders leaves the odd numbers free, so that a caller fits between its child and the next run.
 	if h.Dispatch != nil && h.Dispatch.NewestChild != 0 {
 		return 2*h.Dispatch.NewestChild + 1
 	}
@@ -146,5 +150,6 @@ func (h *Head) ClaimOrder() uint64 {
 
 // Order returns a number above 0 that sorts as the stream id does.
 func (s StreamID) Order() uint64 {
+	// A stream id is the index of a log entry, and the position of a command in it.
 	return binary.BigEndian.Uint64(s[:8])*event.MaxEntryCommands + binary.BigEndian.Uint64(s[8:])
 }

@@ -15,8 +15,8 @@ import (
 // runs to check: the caller then reads the run itself. So an outdated entry does no harm. Each node builds its own index,
 // and exports do not contain it.
 const (
-	EndedByEnd  = 0
-	EndedByTerm = 1
+	EndedByEnd  = 0 // the part with the runs that follow the cluster's retention
+	EndedByTerm = 1 // the part with the runs that have their own retention time, their "term"
 )
 
 // EndedKey returns the key of an ended run in the index, or nil if the run is kept for ever.
@@ -32,7 +32,7 @@ func EndedKey(r *Run) []byte {
 	return append(key, r.SID[:]...)
 }
 
-// EndedTime returns the time by which an entry is sorted.
+// EndedTime returns the time by which an entry is sorted. It follows the key's kind and the part.
 func EndedTime(key []byte) event.Time { return event.Time(binary.BigEndian.Uint64(key[2:10])) }
 
 // EndedSince returns the lowest key that later flushes can add to the part [EndedByTerm], which has the runs with their own

@@ -13,14 +13,14 @@ import (
 )
 
 // An erasure removes the content of deleted runs and streams from all files of a node. This file finds the keys that can still
-// have such content, and the forks that keep it alive.
+// have such content, and the forks that keep it alive. A fork is a stream that reads its first records from a run or another stream.
 
 // contentKinds are the kinds of a log's keys whose values can contain what clients have written.
 var contentKinds = [...]byte{KeySegment, KeyMerged, KeyMetadata, KeyCheckpoint, KeySpan, KeyProducer}
 
 // EachDeletedContent calls f with every key whose value can have content of a deleted run or stream, except the records
-// that forks read. It reads all keys of these kinds and relies on no mark of the sweep. So it also finds keys that Badger
-// has brought back after their removal. f can keep the key.
+// that forks read. It reads all keys of these kinds, and does not rely on the marks by which the background sweep finds deleted
+// logs. So it also finds keys that Badger has brought back after their removal. f can keep the key.
 func EachDeletedContent(ctx context.Context, txn *badger.Txn, f func(key []byte) error) error {
 	logs := newLeftovers(txn)
 	defer logs.close()
@@ -35,7 +35,7 @@ func EachDeletedContent(ctx context.Context, txn *badger.Txn, f func(key []byte)
 	return eachOfShortenedThreads(ctx, txn, KeyThreadSum, f)
 }
 
-// eachOfShortenedThreads calls f with the keys of a kind whose threads have lost a run. The checkpoint or the sum of a thread
+// eachOfShortenedThreads calls f with the keys of a kind whose threads have lost a run. The checkpoint or the summary of a thread
 // contains the text of earlier runs, and its key does not say of which.
 func eachOfShortenedThreads(ctx context.Context, txn *badger.Txn, kind byte, f func(key []byte) error) error {
 	threads := badgerdb.NewCursor(txn, keyThreadHead)
@@ -90,6 +90,7 @@ func KeepingForks(txn *badger.Txn) (keeping []event.KeepingFork, err error) {
 		for forks[root.SID] != nil {
 			root = forks[root.SID].Fork
 		}
+		// A fork that is Gone is deleted itself, and stays only for its own forks.
 		if !s.Gone && root.OfRun && deleted[root.SID] {
 			keeping = append(keeping, event.KeepingFork{Stream: s.Name, RunID: event.RunID(root.Source)})
 		}

@@ -14,6 +14,9 @@ import (
 
 // An export is the whole replicated state, as the content of a Raft snapshot or of a backup. This file chooses its keys.
 // export_format.go has the format.
+//
+// A node also has keys that must be left out: what deleted runs have left (leftovers), and its own copies of archived runs (filter).
+// An archived run has a pointer to its position in the bucket. A "sealed" value ends with a checksum over its key and its content.
 
 // Export writes the state that one transaction sees. Before that, it calls begin with the meta of this state. Of
 // archived runs it writes the pointers, and no events.
@@ -75,8 +78,10 @@ func (x *exporter) all(txn *badger.Txn) (err error) {
 	return nil
 }
 
-// prefix writes the keys of one kind. A run with merged segments may have lost some of its old segments already. So the
-// export contains the merged segments, with the keys of ordinary segments.
+// prefix writes the keys of one kind.
+//
+// A run's records are stored in segments. After its end, each node merges them into larger ones under [KeyMerged], and removes the
+// old ones. So for a run whose merge is marked as complete, the export has the merged segments, under the keys of ordinary ones.
 func (x *exporter) prefix(txn *badger.Txn, kind byte) error {
 	marks := badgerdb.NewCursor(txn, KeyMerged)
 	defer marks.Close()
@@ -119,14 +124,16 @@ func (x *exporter) item(txn *badger.Txn, item *badger.Item) error {
 	return x.out.pair(item.Key(), sealed)
 }
 
-// merged writes merged segments under keySegment, sealed for that key.
+// merged writes merged segments under [KeySegment], sealed for that key.
 func (x *exporter) merged(txn *badger.Txn) error {
 	var mark []byte // the last one; it comes before the segments of its run, and makes them count
 	return badgerdb.Scan(txn, []byte{KeyMerged}, func(key, value []byte) error {
+		// A key with only the kind and the stream id is the mark that the run's merge is complete.
 		if len(key) == 17 {
 			mark = append(mark[:0], key...)
 			return x.ctx.Err()
 		}
+		// The segment belongs to an unfinished merge.
 		if !bytes.Equal(key[:17], mark) {
 			return nil
 		}

@@ -9,8 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// An export has archived runs in one of two forms: as pointers into their packs, or with their events, which are read from
-// the archive. This file selects the keys for each form, and reads those events.
+// An export is the whole replicated state, for a snapshot or a backup. An archived run is in a pack, which is an object in the
+// bucket, and is read from there in blocks. An export has such runs in one of two forms: as pointers into their packs, or with their
+// events. This file selects the keys for each form, and reads those events.
 
 // BlockReader returns the checked contents of blocks, in their order.
 type BlockReader func(ctx context.Context, blocks []Block) ([][]byte, error)
@@ -24,8 +25,8 @@ type archiveFilter struct {
 	withEvents bool
 
 	last     StreamID // the log that was looked up last; the keys of a log come one after the other
-	archived bool
-	copied   bool
+	archived bool     // that log has a pointer
+	copied   bool     // this node also has all its records; set only with withEvents
 }
 
 func newArchiveFilter(txn *badger.Txn, withEvents bool) (*archiveFilter, error) {
@@ -38,9 +39,11 @@ func (f *archiveFilter) omits(key []byte) (bool, error) {
 	switch key[0] {
 	case keyArchive, KeyPointer, keyPack, keyPackRuns:
 		return f.withEvents, nil
+	// These are the ids that the run's events have used. An archived run has ended, and needs them no longer.
 	case KeyUsed:
 		err := f.lookUp(LogOfKey(key))
 		return f.archived, err
+	// The node's copy of an archived run is used only by an export with events, and only if it is complete.
 	case KeySegment, KeyMerged:
 		err := f.lookUp(LogOfKey(key))
 		return f.archived && !(f.withEvents && f.copied), err
@@ -80,12 +83,14 @@ type blockStart struct {
 
 // archived writes what an export with events has instead of the pointers and packs.
 func (x *exporter) archived(txn *badger.Txn) error {
+	// The archive was never set, so it has no stored state.
 	if x.filter.archive.SetAt == 0 {
 		return nil
 	}
 	b := blockExporter{exporter: x}
 	err := badgerdb.Scan(txn, []byte{KeyPointer}, func(key, _ []byte) error {
 		p, err := PointerWithoutCopy(txn, LogOfKey(key))
+		// p is nil if this node has a copy of the run. Its segments are then exported like those of any other run.
 		for at := event.Offset(0); err == nil && p != nil && at < p.Tail(); {
 			block, first, end := p.BlockAt(at)
 			at, err = end, b.add(block, blockStart{LogOfKey(key), first})
@@ -109,6 +114,7 @@ func (b *blockExporter) add(block Block, start blockStart) error {
 	return b.flush()
 }
 
+// flush reads the collected blocks together, and writes their segments.
 func (b *blockExporter) flush() error {
 	contents, err := b.read(b.ctx, b.blocks)
 	for i := 0; err == nil && i < len(contents); i++ {

@@ -19,8 +19,8 @@ const flushSlots = 256
 // FlushKey returns the key under which a flush stores its number.
 func FlushKey(number uint64) []byte { return []byte{keyFlush, byte(number % flushSlots)} }
 
-// loadFlushes reads the number of the last flush and checks that no flush before it is missing. It also reads what depends
-// on this number.
+// loadFlushes reads the number of the last flush and checks that no flush before it is missing. It also reads the progress of the
+// two indexes of threads, which counts only if the last flush has written it: see index_progress.go.
 func (s *Store) loadFlushes(txn *badger.Txn) error {
 	var slots [flushSlots]uint64
 	s.Flushes = 0
@@ -35,6 +35,7 @@ func (s *Store) loadFlushes(txn *badger.Txn) error {
 	if err != nil {
 		return err
 	}
+	// Each of the last flushSlots flushes must still be in its slot.
 	for n := s.Flushes; n > 0 && n+flushSlots > s.Flushes; n-- {
 		if slots[n%flushSlots] != n {
 			return fmt.Errorf("%w: flush %d is missing, and flush %d is there", ErrDamaged, n, s.Flushes)

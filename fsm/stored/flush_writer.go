@@ -11,14 +11,18 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// A flush writes an [Overlay] to Badger. This file turns the overlay's changes into keys and values, and commits them.
+// A flush writes an [Overlay], which has the changes since the last flush, to Badger. This file turns these changes into keys and
+// values, and commits them. keys.go explains each kind of key. The keys of a deleted ("doomed") run or stream are not removed here.
+// The flush only leaves a mark, and a sweep removes them in the background.
 
 // Write commits an overlay in one transaction. It never uses a WriteBatch, which may commit only a part. An overlay that is too
 // large for one transaction takes longer: see large_flush.go. Then alive is called after each part, to report progress.
 func (s *Store) Write(o *Overlay, alive func()) error {
+	// l only collects the pairs. It is written to a file only if they do not fit into one transaction.
 	l := &LargeFlush{Index: o.Meta.Index, Pairs: make([]Pair, 0, o.Keys+1)}
 	w := Writer{To: l, Packer: s.Packer}
-	if len(o.Threads) > 0 && s.keepsRootThreads() { // first, because the meta must be the last pair
+	// The index of root threads comes first, because the meta must be the last pair.
+	if len(o.Threads) > 0 && s.keepsRootThreads() {
 		if err := s.View(func(txn *badger.Txn) error { return w.rootThreads(txn, o) }); err != nil {
 			return err
 		}
@@ -65,7 +69,8 @@ type Writer struct {
 	Err    error
 }
 
-// writeFlushNumber writes the number of the next flush, and returns the first error of all that was written.
+// writeFlushNumber writes the number of the next flush, and with it the progress of the two indexes of threads. It returns the
+// first error of all that was written.
 func (s *Store) writeFlushNumber(w *Writer) error {
 	n := s.Flushes + 1
 	w.Put(FlushKey(n), binary.BigEndian.AppendUint64(nil, n))
@@ -121,6 +126,7 @@ func (w *Writer) runs(o *Overlay) {
 		if r != nil {
 			w.run(s, r, o.Changed[s])
 		}
+		// Update the index of labels if the run is new, or its metadata or agent has changed. A deleted run is nil, and loses its entries.
 		if was, changed := o.relabelled[s]; changed || o.Changed[s]&ChangeCreated != 0 {
 			w.relabel(keyRunLabel, s, nil, was, r.labelSource())
 		}
@@ -150,7 +156,7 @@ func (w *Writer) runs(o *Overlay) {
 // deletedRuns takes deleted runs out of all lists, and marks them for the sweep.
 func (w *Writer) deletedRuns(o *Overlay) {
 	for s, d := range o.Doomed {
-		// The head is overwritten, not deleted: nothing may rely on Badger's deletes.
+		// The head is overwritten, not deleted, because Badger can bring a deleted key back.
 		w.Put(LogKey(KeyHead, s), []byte{headDeleted})
 		hash := FingerprintOf(d.thread)
 		w.del(threadKey(hash, s))
@@ -193,14 +199,16 @@ func (w *Writer) streams(o *Overlay) {
 		w.del(LogKey(KeyExpiring, sid))
 		w.Put(LogKey(KeyDoomedStream, sid), []byte(name))
 	}
+	// Swept has the deleted runs whose last fork is gone, so that their records can be removed now.
 	for sid := range o.Swept {
 		w.Put(LogKey(KeyDoomed, sid), nil)
 	}
 	for key, value := range o.Pairs {
-		w.Put([]byte(key), slices.Clip(value)) // sealing appends
+		w.Put([]byte(key), slices.Clip(value)) // Put appends the checksum, which must not change the overlay's array
 	}
 }
 
+// run writes the head of a run, and the other keys that the changes c concern.
 func (w *Writer) run(s StreamID, r *Run, c change) {
 	w.Put(LogKey(KeyHead, s), r.EncodeHead())
 	if c&ChangeCreated != 0 {

@@ -12,6 +12,8 @@ import (
 
 // A deleted run leaves two tombstones: its name, and its position in its thread (its [Place]). After
 // [event.Retention.ForgetAfterMs], the cluster removes ("forgets") them, so that the id can be used again.
+//
+// A new run with an old id must have none of the old run's epochs. So the cluster counts "cycles", and each cycle gives higher epochs.
 
 // forgetting is the part of [Meta] that a cluster has once ForgetAfterMs was set.
 type forgetting struct {
@@ -32,7 +34,8 @@ func (m *Meta) tombstoneTime() event.Time {
 	return m.Now
 }
 
-// deletedBy returns a time at which the run of a tombstone was already deleted.
+// deletedBy returns a time at which the run of a tombstone was already deleted. A tombstone without a time is older than the
+// moment at which forgetting was switched on.
 func (m *Meta) deletedBy(tombstone event.Time) event.Time {
 	return cmp.Or(tombstone, m.Forgetting.Since)
 }
@@ -60,6 +63,7 @@ func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Plac
 			return due - 1, m.Now, nil
 		}
 		p, err := read(t.First + event.Ordinal(due))
+		// A position that still has its run never expires, and ends the search.
 		if next = Never; p.Gone() {
 			next = m.ForgetsAt(p.DeletedAt)
 		}
@@ -114,8 +118,8 @@ func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int
 	*o.Heads[thread] = head
 }
 
-// ForgetInterrupts removes the keys that the interrupts of a thread's deleted runs have left. It looks at txn and at the
-// overlays above it, which come the newest first.
+// ForgetInterrupts removes the keys that the interrupts of a thread's deleted runs have left. A deletion has only emptied their
+// values. It looks at txn and at the overlays above it, which come the newest first.
 func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays []*Overlay) error {
 	empty := make(map[Fingerprint]bool)
 	err := badgerdb.Scan(txn, append([]byte{keyInterrupt}, thread[:]...), func(key, value []byte) error {

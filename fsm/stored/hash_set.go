@@ -12,8 +12,8 @@ type Hash interface{ ~[16]byte }
 // HashSet is a set of hashes, which takes less memory than a map: about 21 bytes for each hash. The zero value is an empty
 // set.
 //
-// It is a hash table with linear probing. The zero hash is a free slot, because nothing has it. The slots are almost in
-// the order of the hashes. So to copy a table into a larger one reads and writes memory in order, which is fast.
+// It is a hash table with linear probing. The zero hash marks a free slot, because no real value has that hash. The slots are almost
+// in the order of the hashes. So copying a table into a larger one reads and writes memory in order, which is fast.
 type HashSet[H Hash] struct {
 	slots []H
 	used  int
@@ -27,6 +27,7 @@ func (s *HashSet[H]) Has(h H) bool { return s.used > 0 && s.slots[s.find(h)] == 
 
 // Add puts a hash into the set, if it is not there.
 func (s *HashSet[H]) Add(h H) {
+	// The table is at most 7/8 full, and always has a free slot, at which a search ends.
 	if s.used >= len(s.slots)-len(s.slots)/8-1 {
 		s.grow()
 	}
@@ -42,7 +43,8 @@ func (s *HashSet[H]) Remove(h H) {
 		return
 	}
 	free := s.find(h)
-	// The hashes after it move up if a search for them would now end at the free slot.
+	// A search ends at the first free slot, so the new gap could hide the hashes after it. Each hash whose way from its home slot
+	// crosses the gap moves into it, and leaves a new gap.
 	for i := s.next(free); s.slots[i] != (H{}); i = s.next(i) {
 		if s.distance(s.home(s.slots[i]), i) >= s.distance(free, i) {
 			s.slots[free] = s.slots[i]
@@ -67,6 +69,7 @@ func (s *HashSet[H]) All() iter.Seq[H] {
 // home returns the slot at which the search for a hash begins.
 func (s *HashSet[H]) home(h H) int {
 	b := [16]byte(h)
+	// Scale the first 64 bits of the hash to the number of slots. Unlike a remainder, this keeps the order of the hashes.
 	i, _ := bits.Mul64(binary.BigEndian.Uint64(b[:]), uint64(len(s.slots)))
 	return int(i)
 }

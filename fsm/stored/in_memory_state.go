@@ -19,7 +19,7 @@ type Resident struct {
 	Locks    map[event.LockName]*Lock
 
 	StreamNames NameSet
-	Sources     map[StreamID]uint64
+	Sources     map[StreamID]uint64 // how many forks read each log
 	Expiries    Expiries
 	Subs        Subscriptions
 	Schedules   Schedules
@@ -41,7 +41,7 @@ func (s *Store) LoadResident() (Resident, error) {
 	return res, err
 }
 
-// loadWithoutNames is the part of LoadResident that writes no file.
+// loadWithoutNames is LoadResident without the [NameIndex], which can need a temporary file. So it writes no file.
 func (s *Store) loadWithoutNames() (Resident, error) {
 	res := Resident{OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
 		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Agents: new(event.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
@@ -103,6 +103,8 @@ func requireEmpty(txn *badger.Txn) error {
 	return nil
 }
 
+// loadOpenRuns reads the runs under [KeyOpenRun]. That list also has the ended children with a pending interrupt ("askers"),
+// because a cancel or a timeout must still reach them.
 func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = []byte{KeyOpenRun}, false
@@ -126,6 +128,7 @@ func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 			res.OpenRuns.ChangeAsker(r)
 		}
 	}
+	// A thread's last activity can also be the end of another of its runs, which only the thread's head records.
 	for _, t := range res.OpenRuns.ByThread {
 		head, err := GetThread(txn, t.At.Thread)
 		if err != nil {
@@ -191,6 +194,7 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 	bySid := make(map[StreamID]*Subscription)
 	err := badgerdb.Scan(txn, []byte{KeySubscription}, func(key, value []byte) error {
 		switch {
+		// The key without an id has the cluster's signing keys.
 		case len(key) == 1:
 			k := &event.SigningKeys{}
 			d := Decoder{encoding.Read(value)}
@@ -211,6 +215,8 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 	if err != nil {
 		return err
 	}
+	// Then read the links, which say what each subscription has acknowledged of a stream. The key has the subscription's stream id,
+	// and then the stream's name. The links of deleted subscriptions are skipped.
 	return badgerdb.Scan(txn, []byte{keySubscribed}, func(key, value []byte) error {
 		s := bySid[LogOfKey(key)]
 		if s == nil || string(value) == string(Forgotten) {
@@ -246,6 +252,7 @@ func (res *Resident) linkedTail(txn *badger.Txn, sub *Subscription, name event.S
 	if err != nil || s.Gone {
 		return 0, err
 	}
+	// This key exists if the stream had already expired when the subscription named it.
 	if s.Expires() {
 		if _, late, err := badgerdb.LookUp(txn, LateLinkKey(sub.SID, n.SID)); late || err != nil {
 			return 0, err

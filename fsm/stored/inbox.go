@@ -9,7 +9,7 @@ import (
 // An open run can take the messages of the runs that are queued behind it in its thread. Those runs are its inbox.
 
 // fitsInbox reports whether another run could take the messages of this one. A run that has a parent or resumes an interrupt
-// has a meaning only as a turn of its own.
+// (Answers counts those) has a meaning only as a turn of its own.
 func (h *Head) fitsInbox() bool {
 	return h.Parent == "" && h.Answers == 0 && h.Bytes <= event.MaxInboxBytes
 }
@@ -22,11 +22,12 @@ func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
 		return nil
 	}
 	for _, e := range taker.thread.Runs {
-		// A run that had its turn waits for the end of a retry. Its message is older than all queued ones, which must not
-		// overtake it.
+		// This run already had its turn, but now waits for the retry of a failed run before it. Its message is older than all queued
+		// ones, which must not overtake it.
 		if e.Await().Retry {
 			return nil
 		}
+		// Only the runs that are queued and were created after the taker count.
 		if !e.Queued() || bySID(e, taker) < 0 {
 			continue
 		}

@@ -30,7 +30,7 @@ func (p *indexProgress) encode(flush uint64) []byte {
 	return e.B
 }
 
-// readMark reads the mark of an index. If a flush was written without one, nothing of the index counts.
+// readMark reads the mark of an index. If a flush was written without one, nothing of the index counts: the result is zero.
 func (s *Store) readMark(txn *badger.Txn, key []byte) (p indexProgress, err error) {
 	value, found, err := badgerdb.LookUp(txn, key)
 	if err != nil || !found {
@@ -41,6 +41,7 @@ func (s *Store) readMark(txn *badger.Txn, key []byte) (p indexProgress, err erro
 	if err := d.done("mark of an index of threads"); err != nil {
 		return p, err
 	}
+	// openedAt is the number of the last flush when the store was opened. An older mark means that this flush wrote none.
 	if flush >= s.openedAt {
 		p = indexProgress{whole: whole, from: slices.Clone(from)}
 	}

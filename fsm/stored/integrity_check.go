@@ -14,6 +14,9 @@ import (
 
 // integrityChecker reads the whole state that one transaction sees, and checks that it is complete: all checksums, the chain of each
 // log from its first record to its head, and the stored counts. It changes nothing and can run at any time.
+//
+// A log is the records of one run or stream, which are stored in segments. Its chain is the rolling hash over these records. A fork is
+// a stream that reads its first records from another log, even after that log was deleted.
 type integrityChecker struct {
 	txn    *badger.Txn
 	packer *packer
@@ -103,10 +106,12 @@ func (p *integrityChecker) pair(key, value []byte) error {
 	switch {
 	case key[0] == KeyName:
 		p.names.add(FingerprintOf(event.RunID(key[1:])))
+	// The longer keys of this kind are the positions in a thread, which p.thread checks.
 	case key[0] == keyThreadHead && len(key) == 17:
 		p.threads.add(Fingerprint(key[1:]))
 		return p.thread(Fingerprint(key[1:]), value)
-	case key[0] == KeySource && !bytes.Equal(value, []byte{0}): // comes before the heads
+	// The value is the log's number of forks. These keys are read before the heads, so p.forked is complete for the next case.
+	case key[0] == KeySource && !bytes.Equal(value, []byte{0}):
 		p.forked[LogOfKey(key)] = true
 	case key[0] == KeyHead && IsDeleted(value):
 		if sid := LogOfKey(key); p.forked[sid] {
@@ -137,6 +142,7 @@ func (p *integrityChecker) run(sid StreamID) error {
 		p.ownRetention++
 	}
 	p.report.Records += uint64(r.Tail)
+	// If the records are only in the archive, this node has none to check.
 	dropped, err := OnlyArchived(p.txn, sid)
 	if err == nil {
 		err = p.used(r)
@@ -230,6 +236,7 @@ func (p *integrityChecker) orphan(sid StreamID) error {
 	if err != nil {
 		return err
 	}
+	// Find the last segment. Its key has the offset of its first record.
 	key, err := segmentAt(p.txn, kind, sid, math.MaxUint64)
 	if err != nil {
 		return nil // it had no records
@@ -253,6 +260,7 @@ func (p *integrityChecker) chain(sid StreamID, from, to event.Offset) (last segm
 	return last, err
 }
 
+// counts compares the numbers and checksums of what was found with those that the last flush has stored.
 func (p *integrityChecker) counts(mt *Meta) error {
 	for _, c := range []struct {
 		what      string

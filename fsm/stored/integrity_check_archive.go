@@ -8,6 +8,8 @@ import (
 )
 
 // This file has the part of the integrity check that covers archived runs: their pointers, their packs, and the counts of both.
+// A pack is an object in the bucket with many ended runs, and a run's pointer says where it is in its pack. The file also checks the
+// ids that a run has used, because archiving removes them.
 
 // archiveCounts is what the check has found of the archive.
 type archiveCounts struct {
@@ -18,6 +20,7 @@ type archiveCounts struct {
 // pointer checks that a pointer has a pack, and that it fits its run or a fork needs it.
 func (p *integrityChecker) pointer(sid StreamID, value []byte) error {
 	at, err := DecodePointer(sid, value)
+	// An empty value is a pointer that was removed.
 	if at == nil {
 		return err
 	}
@@ -28,8 +31,10 @@ func (p *integrityChecker) pointer(sid StreamID, value []byte) error {
 	switch {
 	case err != nil:
 		return err
+	// The pack is forgotten, or pointer and head disagree: on whether the run is deleted, or on its records.
 	case len(value) == 0, at.Deleted != (r == nil), r != nil && (r.Tail != at.Tail() || r.Chain != at.Chain):
 		return fmt.Errorf("%w: the pointer of run %s does not match its head or its pack", ErrDamaged, sid)
+	// A deleted run keeps its pointer while forks read it.
 	case at.Deleted:
 		p.archive.ForkedRuns++
 	default:
@@ -82,8 +87,8 @@ func (p *integrityChecker) archiveCounts() error {
 	return nil
 }
 
-// used checks the ids that a run has used. An ended run needs none of them. It loses them when it is archived, and a
-// backup with its events does not bring them back.
+// used checks the ids, such as those of messages and tool calls, that a run has used. An ended run needs none of them. It loses them
+// when it is archived, and a backup with its events does not bring them back. So an ended run may have none at all.
 func (p *integrityChecker) used(r *Run) error {
 	var used HashSet[event.IDHash]
 	if err := ScanUsed(p.txn, r.SID, &used); err != nil || r.Ended() && used.Len() == 0 {
@@ -92,7 +97,7 @@ func (p *integrityChecker) used(r *Run) error {
 	err := ProveUsed(r, &used)
 	if err != nil {
 		if at, lookErr := GetPointer(p.txn, r.SID); at != nil || lookErr != nil {
-			return lookErr // they are being dropped
+			return lookErr // the run is archived, and only a part of its ids has been removed so far
 		}
 	}
 	return err

@@ -18,9 +18,9 @@ type Interrupt struct {
 	Asked   event.RunID
 	AskedBy StreamID
 	AskedAt event.Offset
-	Index   uint64 // in that event's list of interrupts
-	Terms   event.Terms
-	Call    string // the id of the tool call that it names, from event.LevelConversations on
+	Index   uint64      // in that event's list of interrupts
+	Terms   event.Terms // until when, by whom and how it can be resumed
+	Call    string      // the id of the tool call that it names, from event.LevelConversations on
 
 	Status event.InterruptStatus
 	// Answerer is the run that has resumed the interrupt, Answered its stream id, and AnswerAt the offset of its RUN_STARTED.
@@ -30,9 +30,10 @@ type Interrupt struct {
 	// Stays is set if the run with the decision did not succeed, and the interrupt still does not open again, as it normally
 	// would. Its tool may have run.
 	Stays bool
-	// ApprovedBy is the newest run whose decision to this id lets its host act. It stays if the id is used for an interrupt again.
+	// ApprovedBy is the newest run that has approved an interrupt with this id, which means that its decision was no cancellation
+	// and no plain no. It is kept if a later interrupt has the same id.
 	ApprovedBy StreamID
-	// Pinned says that this decision names the interrupted run.
+	// Pinned says that this approval names the interrupted run, so that it must not count for another run's interrupt with this id.
 	Pinned bool
 	// FormerAsker is the newest run whose interrupt with this id was replaced. If runs overlap, it can be newer than AskedBy.
 	FormerAsker StreamID
@@ -65,6 +66,7 @@ var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.In
 //     RUN_STARTED uvarint
 func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
+	// Use the oldest version that has all fields in use, so that older nodes can read the value.
 	version := byte(interruptVersion)
 	switch {
 	case i.Call != "" || i.ApprovedBy != StreamID{} || i.Pinned || i.FormerAsker != StreamID{}:
@@ -131,14 +133,15 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	return i, d.done("interrupt")
 }
 
-// Review returns the thread's version for a review of decisions: see [event.Review]. open is the number of the thread's open
-// runs. The version grows when a run ends, and with the events that list tool calls.
+// Review returns the thread's version for a review of decisions. A node checks a decision before it proposes it, and sends this
+// version along. Apply refuses the decision if the version has changed since: see [event.Review]. open is the number of the thread's
+// open runs. The version grows when a run ends, and with the events that list tool calls.
 func (t *ThreadHead) Review(open int) event.Review {
 	ended := uint64(t.Next) - uint64(open)
 	return event.Review(ended + t.CallLists)
 }
 
-// CallsReview returns the version that a review of listed calls records.
+// CallsReview is [ThreadHead.Review] for an event that lists tool calls, such as a snapshot. This version grows with each approval.
 func (t *ThreadHead) CallsReview() event.Review { return event.Review(t.Approvals) }
 
 // InterruptKey names an interrupt: its id counts within its thread.

@@ -2,7 +2,8 @@ package stored
 
 import "github.com/runlog/runlog/event"
 
-// This file has the stored form of an [event.Job] and an [event.GivenBack], which are the last part of a run's head.
+// This file has the stored form of the last part of a run's head. An [event.Job] has the run's options for the queue, such as its
+// priority. An [event.GivenBack] lists the hosts that have given the run back, because their code does not fit its step records.
 
 // A head of [headVersionJob] ends with these bits, and then with the values that they name. The bits are stored.
 const (
@@ -60,6 +61,7 @@ func encodeJob(e *Encoder, d *event.Dispatch) {
 
 func decodeJob(d *Decoder, v *event.Dispatch) {
 	bits := d.Uvarint()
+	// A head has this part only if a bit is set.
 	if bits == 0 || bits >= jobBitsEnd {
 		d.Fail()
 	}

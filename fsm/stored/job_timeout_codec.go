@@ -31,6 +31,7 @@ func encodeEnding(e *Encoder, d *event.Dispatch) {
 	e.Varint(int64(d.ExpiresAt))
 	e.Byte(byte(d.DeferOn))
 	e.Flag(d.Await.Caller)
+	// CallerStatus is empty until the caller has ended. That is stored as "running".
 	e.Byte(NumberOf(Statuses, cmp.Or(d.CallerStatus, event.StatusRunning)))
 	e.Uvarint(uint64(d.Cleanups))
 	e.Flag(d.Forced)
@@ -65,7 +66,8 @@ func (h *Head) Work() event.RunID { return cmp.Or(h.Dispatch.OrZero().Work, h.Fi
 // Asks reports whether the run is a child with pending interrupts.
 func (h *Head) Asks() bool { return h.Dispatch != nil && h.Dispatch.Asks }
 
-// Unanswered reports whether the run is a child that got no decision in time, so that its call has failed.
+// Unanswered reports whether the run is a child that has ended with an interrupt and got no decision in time, so that its call has
+// failed.
 func (h *Head) Unanswered() bool {
 	return h.Status == event.StatusWaiting && h.Dispatch != nil && (h.Dispatch.Stop == event.StopTimeout || h.Dispatch.Stop == event.StopExpiry)
 }
@@ -74,8 +76,10 @@ func (h *Head) Unanswered() bool {
 func (h *Head) Deadline() (event.Time, event.Stop) {
 	switch d := h.Dispatch; {
 	case d == nil:
+	// An open run has the earlier of its own timeout and that of its call, until it is cancelled.
 	case h.Status == event.StatusRunning && !h.CancelRequested:
 		return d.FirstTimeout().At, event.StopTimeout
+	// A child that waits for a decision has the expiry of its first interrupt, or the timeout of its call if that is earlier.
 	case d.Asks && d.ExpiresAt != 0 && (d.CallTimeout.At == 0 || d.ExpiresAt < d.CallTimeout.At):
 		return d.ExpiresAt, event.StopExpiry
 	case d.Asks:

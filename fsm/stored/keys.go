@@ -9,6 +9,10 @@ import (
 )
 
 // The first byte of every key in Badger. Persisted: the values must stay stable.
+//
+// Each comment shows the parts of the key, and after → its value. <sid> is a [StreamID], a number is a length in bytes, and ~time is
+// the inverted time, so that the latest comes first. A span is a message, a tool call or the like that has begun and not ended.
+// A pack is an object in the archive with many ended runs.
 const (
 	keyMeta     = 'm' // m                      → meta: applied index, state hash, counts
 	KeyName     = 'n' // n <run id>             → stream id, tombstone flag
@@ -104,6 +108,7 @@ func ParseStreamID(text string) (s StreamID, err error) {
 
 // LogKey is the key of one kind that belongs to a run or a stream. It has 17 bytes: the kind, and the stream id.
 func LogKey(kind byte, s StreamID) []byte {
+	// The spare capacity is for what callers append, such as an offset or a hash.
 	return append(append(make([]byte, 0, 17+18), kind), s[:]...)
 }
 
@@ -127,8 +132,9 @@ func LinkKey(sid StreamID, name event.StreamName) []byte {
 	return append(LogKey(keySubscribed, sid), name...)
 }
 
-// LateLinkKey returns the key which says that a stream's time was already over when a subscription named it. Older versions
-// skip the key, because it begins with the id of no subscription. It is not part of the state hash.
+// LateLinkKey returns the key which says that a stream had already expired when a subscription named it. It has the kind of a
+// [LinkKey], but begins with the stream's id, not the subscription's. So older versions find no subscription for it, and skip it.
+// It is not part of the state hash.
 func LateLinkKey(subscription, stream StreamID) []byte {
 	return append(LogKey(keySubscribed, stream), subscription[:]...)
 }

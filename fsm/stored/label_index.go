@@ -12,8 +12,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// The index of labels finds runs and threads by the fields of their metadata, and runs by their agent. Its keys have only
-// hashes of names and values. It names candidates, and the caller checks each of them. So an outdated entry does no harm.
+// A label is a field of the metadata of a run or a thread. The index of labels finds runs and threads by these fields, and runs by
+// their agent. Its keys have only hashes of names and values. It names candidates, and the caller checks each of them. So an
+// outdated entry does no harm.
 //
 // Each node builds its own index, and exports do not contain it. Older versions write flushes without it. So a node begins to
 // add the older runs only when the cluster has [event.LevelRetries], because no such version can run after that.
@@ -21,12 +22,14 @@ import (
 // labelsMark is the key that says up to which head the index is complete.
 var labelsMark = []byte{keyRunLabel}
 
-// labelIndex returns the prefix of the keys of one label. No field of metadata has a name that is not UTF-8.
+// labelIndex returns the prefix of the keys of one label. The hash includes the length of the name, so that "ab"="c" differs from
+// "a"="bc".
 func labelIndex(kind byte, name, value string) []byte {
 	fp := FingerprintOf(fmt.Sprintf("%d %s%s", len(name), name, value))
 	return append([]byte{kind}, fp[:]...)
 }
 
+// agentLabel is the name under which a run's agent is indexed. It is not UTF-8, so no field of metadata can have it.
 const agentLabel = "\xffagent"
 
 // RunIndexes returns the prefixes under which a run with these labels and this agent is listed. Each key ends with the run's
@@ -55,6 +58,7 @@ type labelSource struct {
 	agent    event.AgentName
 }
 
+// keys returns the keys of the index for one run or thread. subject is the run's stream id, or the thread's hash.
 func (l labelSource) keys(kind byte, subject [16]byte) map[string]bool {
 	if len(l.metadata) == 0 && l.agent == "" {
 		return nil
@@ -77,14 +81,16 @@ func (r *Run) labelSource() labelSource {
 	return labelSource{r.Metadata, r.Agent()}
 }
 
-// Relabel must be called before a run's metadata or agent changes.
+// Relabel must be called before a run's metadata or agent changes. It records the labels that Badger has indexed, so that the flush
+// can remove their entries. A run that was created in this overlay has none yet.
 func (o *Overlay) Relabel(r *Run) {
 	if _, recorded := o.relabelled[r.SID]; !recorded && o.Changed[r.SID]&ChangeCreated == 0 {
 		o.relabelled[r.SID] = r.labelSource()
 	}
 }
 
-// GrowByLabels accounts for the entries of metadata. It estimates their number, because Apply does not parse it.
+// GrowByLabels adds the index entries of metadata to the overlay's size. Apply does not parse the metadata, so this estimates their
+// number from the ends of the fields' names.
 func (o *Overlay) GrowByLabels(metadata []byte) {
 	const keyBytes = 1 + 16 + 16
 	labels := bytes.Count(metadata, []byte(`":`))
@@ -120,8 +126,8 @@ func readLabelsMark(txn *badger.Txn) (whole bool, from []byte, err error) {
 	return d.Flag(), slices.Clone(d.Bytes()), d.done("mark of the index of labels")
 }
 
-// IndexLabels continues to build the index: first for the threads, then for the runs. It reads and writes about most keys.
-// What changes in the meantime is added by its flush.
+// IndexLabels continues to build the index: first for the threads, then for the runs. The parameter most limits about how many keys it
+// reads and writes. What changes in the meantime is added by its flush.
 func (s *Store) IndexLabels(most int) (whole bool, err error) {
 	err = s.Update(func(txn *badger.Txn) error {
 		var from []byte
@@ -139,6 +145,7 @@ func (s *Store) IndexLabels(most int) (whole bool, err error) {
 		if err != nil {
 			return err
 		}
+		// The scan has reached the last key of this kind. After the threads come the runs, and after the runs the index is complete.
 		if more() {
 			whole, from = kind == KeyHead, []byte{KeyHead}
 		}
@@ -171,8 +178,9 @@ func (w *Writer) labelHead(txn *badger.Txn, key, value []byte) error {
 	return err
 }
 
-// Intersect calls visit with the 16 bytes that follow each of the prefixes in some key, until visit returns false. It begins
-// at from. item is that of one of the prefixes. The cost depends on the shortest of the lists.
+// Intersect finds the runs or threads that have all of several labels. Each prefix begins a sorted list of keys, which end with a
+// subject of 16 bytes. Intersect calls visit with each subject that is in all lists, until visit returns false. It begins at from.
+// item is the subject's entry in one of the lists. The cost depends on the shortest of the lists.
 func Intersect(txn *badger.Txn, prefixes [][]byte, from [16]byte, reverse bool, visit func(subject [16]byte, item *badger.Item) bool) {
 	lists := make([]*badger.Iterator, len(prefixes))
 	for i, prefix := range prefixes {
@@ -181,6 +189,8 @@ func Intersect(txn *badger.Txn, prefixes [][]byte, from [16]byte, reverse bool, 
 		lists[i] = txn.NewIterator(opt)
 		defer lists[i].Close()
 	}
+	// This is a leapfrog join. from is the candidate, and agree counts the lists in a row that have it. Each list in turn seeks to the
+	// candidate. If it finds a later subject instead, that becomes the candidate.
 	for i, agree := 0, 0; ; i = (i + 1) % len(lists) {
 		it := lists[i]
 		it.Seek(append(slices.Clone(prefixes[i]), from[:]...))

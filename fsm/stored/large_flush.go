@@ -15,9 +15,10 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// A transaction of Badger can have at least 1.8 MB and 19,000 keys. Large values do not count. Most overlays are smaller.
-// But thousands of runs can change more, and one command can delete a thread of any size. If the node could not write
-// such a change, it would stop, and stop again after each restart.
+// A flush writes an overlay, which has the changes since the last flush, to Badger in one transaction. A transaction has room for
+// at least 1.8 MB and 19,000 keys, in which large values do not count. Most overlays are smaller. But thousands of runs can change
+// more, and one command can delete a thread of any size. If the node could not write such a change, it would stop, and stop again
+// after each restart.
 //
 // So a flush that does not fit is first written to a file, and then to the database in parts. If the node is interrupted,
 // it continues at the next start. Meanwhile, the frozen overlay hides the parts from readers that look there first.
@@ -121,9 +122,11 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 		}
 		return s.loadFlushes(txn)
 	})
+	// The meta is the last pair. If it has the flush's index, all parts were written.
 	if err == nil && mt.Index < l.Index {
 		log.Info("finishing a large flush that was interrupted", "keys", len(l.Pairs))
-		s.threadIDs, s.roots = indexProgress{}, indexProgress{} // an earlier version can have written the file, without these indexes
+		// An earlier version can have written the file, without the two indexes of threads. So they are built again.
+		s.threadIDs, s.roots = indexProgress{}, indexProgress{}
 		err = s.writeParts(l, func() {})
 	}
 	if err != nil {

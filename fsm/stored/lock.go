@@ -42,7 +42,8 @@ func decodeLock(b []byte) (*Lock, error) {
 	return l, d.done("lock")
 }
 
-// LockView returns what the lessor must know of a lock.
+// LockView returns what the lessor, the loop on the leader that expires leases, must know of a lock. The lessor treats it like the
+// lease of a run, so the name is in Run, and a free lock counts as ended.
 func LockView(name event.LockName, l *Lock) event.LeaseView {
 	v := event.LeaseView{Run: event.RunID(name), Lock: true, Ended: l.free(), Epoch: l.Epoch, Holder: l.Holder, LeaseMs: l.LeaseMs, Renewed: true}
 	if !l.free() {

@@ -11,7 +11,8 @@ import (
 )
 
 // Meta is stored with every flush. It says which part of the log the state includes, and how much data the state must
-// contain.
+// contain. Its counts and sums (the XOR of the names' hashes) are compared with the stored keys, so that a lost key is noticed.
+// It also has the cluster's clocks and its retention.
 type Meta struct {
 	Index, Term uint64 // of the last entry applied
 	Now         event.Time
@@ -30,8 +31,9 @@ type Meta struct {
 	ThreadSum Fingerprint
 	Changes   ChangeLog
 	Retention retention
-	AheadMs   int64 // see [event.Clock]
+	AheadMs   int64 // how far Now, the log's time, is ahead of the time of day: see [event.Clock]
 
+	// Forgetting is the state of the removal of deleted runs' ids: see forget.go.
 	Forgetting forgetting
 }
 
@@ -73,6 +75,7 @@ var MetaKey = []byte{keyMeta}
 //     switched on; the cycle; when it began
 func (m *Meta) Encode() []byte {
 	var e Encoder
+	// Use the oldest version that has all fields in use, so that older nodes can read the value.
 	version := byte(MetaVersion)
 	if m.Retention.Used() || m.Retention.Suspended {
 		version = metaVersionRetention

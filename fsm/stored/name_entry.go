@@ -11,7 +11,8 @@ import (
 )
 
 // Callers name a run or a plain stream by its id, and most keys use its internal [StreamID]. A [NameEntry] maps the one to the
-// other, and stays as a tombstone after a deletion.
+// other, and stays as a tombstone after a deletion. This file also has the fingerprints of names, and counts the names in use. Their
+// number and the sum of their fingerprints are stored, so that a lost name is noticed.
 
 // Fingerprint is the first 16 bytes of a SHA-256. This is long enough that nobody can find two names with the same
 // fingerprint, which would look like damage.
@@ -103,6 +104,7 @@ func (o *Overlay) AddThreadName(id event.ThreadID) { o.countThreadName(Fingerpri
 
 // countRunName records that a name comes (+1) or goes (-1).
 func (o *Overlay) countRunName(id event.RunID, by int) {
+	// For -1, the unsigned addition wraps around and subtracts 1.
 	o.Meta.Names += uint64(by)
 	o.Meta.NameSum.Xor(FingerprintOf(id))
 	o.nameChanges[string(NameKey(id))] += by

@@ -46,6 +46,7 @@ var errOnDisk = errors.New("the page is not in memory")
 // rangeOf returns the range to which a key belongs.
 func (x NameIndex) rangeOf(key []byte, useDisk bool) (r nameRange, bounds keyBounds, err error) {
 	ref, bounds := x.roots[bytes.IndexByte(nameKinds[:], key[0])], boundsOfKind(key[0])
+	// Descend from the root. A zero root means that there are no keys. The zero range is then returned, whose filter lacks every key.
 	for ref != (pageRef{}) {
 		if x.pages.onDisk(ref) && !useDisk {
 			return r, bounds, errOnDisk
@@ -55,6 +56,7 @@ func (x NameIndex) rangeOf(key []byte, useDisk bool) (r nameRange, bounds keyBou
 			return r, bounds, err
 		}
 		var found []byte
+		// Stop at the first entry that ends after the key.
 		page.each(bounds, func(body []byte, b keyBounds) bool {
 			found, bounds = body, b
 			return !b.endsAfter(key)
@@ -82,6 +84,8 @@ func (x NameIndex) lookUp(txn *badger.Txn, key []byte) (value []byte, found bool
 	if value, found, err = badgerdb.LookUp(txn, key); found || err != nil {
 		return value, found, err
 	}
+	// The filter allows the key, but Badger has not found it. Either the filter is wrong, or Badger has lost the key. Read the whole
+	// range: if its number and sum are right, nothing is lost.
 	var got rangeSum
 	bounds.each(txn, func(other *badger.Item) bool {
 		if !bytes.Equal(other.Key(), key) { // if only the iterator finds the key, this is damage, too

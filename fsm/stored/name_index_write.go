@@ -12,12 +12,16 @@ import (
 
 // This file builds the B-tree of a [NameIndex] when the store is opened, and updates it after each flush. An update writes
 // copies of the changed pages, because readers still use the old ones.
+//
+// The index proves that the id of a run or a thread is not in use. Its leaves, at height 0, have "ranges": each describes some
+// neighbouring keys by their number, the sum of their hashes, and a Bloom filter. The entries of higher pages refer to pages.
 
-// loaded returns an empty index with all names added. It compares them with the numbers and sums in meta.
+// loaded adds all names in txn to the empty index x, and returns the result. It compares them with the numbers and sums in mt.
 func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 	var runs, threads nameChecksum
 	w := treeWriter{pages: x.pages}
 	for i, kind := range nameKinds {
+		// The ranges begin half full. The first function gets each key, and the second each finished range.
 		boundsOfKind(kind).divide(txn, x.keys/2, func(key []byte) {
 			if kind == KeyName {
 				runs.add(FingerprintOf(string(key[1:])))
@@ -68,7 +72,7 @@ type treeWriter struct {
 	err     error
 }
 
-// pack writes entries to as many pages as they need, and returns the entries for these pages.
+// pack writes entries to as many pages as they need, and returns the entries for these pages. It halves a list that is too long.
 func (w *treeWriter) pack(height byte, entries []pageEntry) []pageEntry {
 	switch half := len(entries) / 2; {
 	case len(entries) == 0 || w.err != nil:
@@ -109,6 +113,7 @@ func (w *treeWriter) push(height byte, entries ...pageEntry) {
 
 // finish returns the root of the tree that push has built.
 func (w *treeWriter) finish() pageRef {
+	// From the leaves upward, write the last page of each height, and add its entry to the height above.
 	var below []pageEntry
 	for height, entries := range w.pending {
 		below = w.pack(byte(height), append(entries, below...))
@@ -131,6 +136,7 @@ type nameChange struct {
 	added bool
 }
 
+// concerns reports whether the next change lies within b. The tree is visited in order, so no remaining change lies before b.
 func (u *treeUpdate) concerns(b keyBounds) bool {
 	return u.err == nil && len(u.changes) > 0 && b.endsAfter(u.changes[0].key)
 }
@@ -142,6 +148,7 @@ func (u *treeUpdate) changePage(ref pageRef, bounds keyBounds) (height byte, ent
 		return 0, nil
 	}
 	u.pages.replaced = append(u.pages.replaced, ref.slot)
+	// The capacity is an estimate from the size of the first entry, which begins at byte 1.
 	entries = make([]pageEntry, 0, len(page)/page.entryAt(1).size()+2)
 	page.each(bounds, func(body []byte, b keyBounds) bool {
 		switch {
@@ -169,6 +176,7 @@ func (u *treeUpdate) changeRange(r nameRange, b keyBounds) (entries []pageEntry)
 	switch {
 	case r.keys == 0:
 		return nil
+	// added counts the keys in the filter, including the removed ones. So the filter still has room.
 	case r.added <= u.keys:
 		return []pageEntry{{b.from, r.encode()}}
 	}

@@ -12,8 +12,8 @@ import (
 
 const namePageBytes = 4096
 
-// namePages stores the pages of a [NameIndex] in numbered slots. The first slots are in memory. The others are in a file
-// without a name, which ends with the process. One goroutine writes, and any can read.
+// namePages stores the pages of a [NameIndex], the B-tree that proves that an id is not in use, in numbered slots. The first slots are
+// in memory. The others are in a file without a name, which ends with the process. One goroutine writes, and any can read.
 type namePages struct {
 	dir      string // for the file
 	inMemory uint32 // the number of such slots
@@ -23,7 +23,7 @@ type namePages struct {
 	file   *os.File // nil until the memory is full
 
 	// These belong to the goroutine that writes.
-	used     uint32
+	used     uint32 // the number of slots that were ever allocated
 	free     []uint32
 	replaced []uint32 // readers still use them: see recycle
 }
@@ -94,6 +94,7 @@ func (p *namePages) allocate() (slot uint32, err error) {
 		return slot, nil
 	}
 	file := p.file
+	// The memory has just become full. Create the file, and remove its name at once, so that it vanishes with the process.
 	if p.used == p.inMemory {
 		if file, err = os.CreateTemp(p.dir, "names-*.tmp"); err != nil {
 			return 0, err
@@ -149,6 +150,7 @@ func newNamePage(height byte, entries []pageEntry) namePage {
 
 func (p namePage) height() byte { return p[0] }
 
+// entryAt returns the entry that begins at that byte of the page. The first one begins at 1, after the height.
 func (p namePage) entryAt(at int) pageEntry {
 	body, size := at+2+int(binary.BigEndian.Uint16(p[at:])), pageRefBytes
 	if p.height() == 0 {

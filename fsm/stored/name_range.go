@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// nameRange is one entry in a leaf of the [NameIndex]. It describes neighbouring keys of one kind: their number, the sum of
-// their hashes, and a Bloom filter.
+// nameRange is one entry in a leaf of the [NameIndex], which proves that the id of a run or a thread is not in use. It describes
+// neighbouring keys of one kind: their number, the sum of their hashes, and a Bloom filter. This file also reads such keys from Badger.
 type nameRange struct {
 	rangeSum
 	added  uint32    // how many keys the filter has. A removed key stays in it
@@ -32,6 +32,7 @@ func decodeNameRange(b []byte) nameRange {
 	return nameRange{rangeSum{binary.BigEndian.Uint32(b), binary.BigEndian.Uint64(b[4:])}, binary.BigEndian.Uint32(b[12:]), [512]byte(b[16:])}
 }
 
+// filterBits returns the four bits of the filter that a key sets. The filter has 4096 bits, so each takes 12 bits of the hash.
 func filterBits(hash uint64) [4]uint64 {
 	return [4]uint64{hash % 4096, hash >> 12 % 4096, hash >> 24 % 4096, hash >> 36 % 4096}
 }
@@ -85,18 +86,21 @@ func (b keyBounds) each(txn *badger.Txn, f func(*badger.Item) bool) {
 	// Without AllVersions, one step would read all removed keys up to the next existing one, far beyond the bounds.
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: b.from[:1], AllVersions: true})
 	defer it.Close()
-	var last []byte // its newest version was seen
-	positions := 0  // in a row
+	var last []byte // the key whose newest version was seen last
+	positions := 0  // how many keys of positions were passed since the last head
 	for it.Seek(b.from); it.Valid() && b.endsAfter(it.Item().Key()); {
 		const headLength = 1 + len(Fingerprint{}) // longer keys are the positions in a thread
 		switch key := it.Item().Key(); {
+		// An older version of the same key.
 		case bytes.Equal(key, last):
 		case key[0] == KeyName || len(key) == headLength:
 			last, positions = append(last[:0], key...), 0
 			if !it.Item().IsDeletedOrExpired() && !f(it.Item()) {
 				return
 			}
-		case positions == badgerdb.StepsPerSeek: // Apply can be waiting, and a thread can have any length
+		// A thread has a key for the position of each of its runs, and Apply can be waiting. So after a few steps, jump behind
+		// the thread's last possible key.
+		case positions == badgerdb.StepsPerSeek:
 			it.Seek(slices.Concat(key[:headLength], bytes.Repeat([]byte{0xff}, len(key))))
 			continue
 		default:
@@ -111,7 +115,8 @@ func (b keyBounds) divide(txn *badger.Txn, length uint32, onKey func(key []byte)
 	from, r := b.from, nameRange{}
 	b.each(txn, func(item *badger.Item) bool {
 		key := item.Key()
-		if r.keys >= length && len(key) < namePageBytes/8 { // a page must have room for several entries
+		// A range's first key is stored in its entry. A very long key begins no range, because a page must have room for several entries.
+		if r.keys >= length && len(key) < namePageBytes/8 {
 			onRange(pageEntry{from, r.encode()})
 			from, r = bytes.Clone(key), nameRange{}
 		}

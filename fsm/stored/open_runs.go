@@ -13,13 +13,16 @@ import (
 )
 
 // OpenRuns lists the runs that have not ended, in order of creation, with the fields that lists filter by. It is kept in
-// memory for three reasons: creating a run checks whether its thread is busy, the lessor needs all open runs, and a list
-// of one holder's runs must not read every head.
+// memory for three reasons: creating a run checks whether its thread is busy, the lessor (the loop on the leader that expires
+// leases) needs all open runs, and a list of one holder's runs must not read every head.
+//
+// It also keeps the threads with open runs in order of activity, and counts concurrency slots. A run with a caller is a child that
+// another run has created. A run's dispatch is its state in the scheduler.
 type OpenRuns struct {
 	ByThread map[event.ThreadID]*OpenThread
 	BySID    map[StreamID]*OpenRun
-	Order    []*OpenRun // of creation; those that have ended are taken out now and then
-	Recent   *list.List // of ByThread, the latest activity first
+	Order    []*OpenRun // in order of creation; it still has some ended runs, marked as Gone
+	Recent   *list.List // the threads of ByThread, the latest activity first
 	// RecentRoots is Recent without the threads that have an open run with a caller.
 	RecentRoots *list.List
 
@@ -27,8 +30,8 @@ type OpenRuns struct {
 	Calls    LiveCalls
 	Timeouts Timeouts
 
-	limits    limits
-	places    places.Count
+	limits    limits                                // the slots of the runs' own concurrency limits
+	places    places.Count                          // the slots of the agents
 	cancelled map[*OpenRun]struct{}                 // the runs with a requested cancel
 	called    map[event.RunID]map[*OpenRun]struct{} // the runs with a caller, by this caller
 }
@@ -117,8 +120,8 @@ func (o *OpenRuns) recordActivity(t *OpenThread, at event.Time) {
 	}
 }
 
-// countCalled changes the number of a thread's open runs with a caller. Only the end of a run lowers it, and that is the latest
-// activity of all threads.
+// countCalled changes the number of a thread's open runs with a caller, and moves the thread into or out of RecentRoots. The thread
+// can return at the front: only the end of a run lowers the number, and that end is the latest activity of all threads.
 func (o *OpenRuns) countCalled(t *OpenThread, change int) {
 	o.Calls.count(t.ID, change)
 	switch t.called += change; {
@@ -148,6 +151,7 @@ func (o *OpenRuns) Change(r *Run) {
 	}
 }
 
+// update copies the run's fields to e, and corrects all counts and lists that depend on them.
 func (o *OpenRuns) update(e *OpenRun, r *Run) {
 	// A Dispatch is never changed in place, so comparing the pointers is enough. The counts must lose the run with its old
 	// values, before they get it with the new ones.
@@ -166,6 +170,7 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 			o.called[caller][e] = struct{}{}
 		}
 	}
+	// A cancelled run needs no timeout any more.
 	if r.CancelRequested {
 		o.cancelled[e] = struct{}{}
 		o.Timeouts.forget(r.SID)
@@ -194,6 +199,7 @@ func (o *OpenRuns) Remove(r *Run) {
 	o.count(e, places.Absent)
 	t := e.thread
 	i := slices.Index(t.Runs, e)
+	// Limiting the capacity makes append copy, because callers of InThread can still be iterating over the old list.
 	t.Runs = append(t.Runs[:i:i], t.Runs[i+1:]...)
 	if o.recordActivity(t, r.UpdatedAt); len(t.Runs) == 0 {
 		delete(o.ByThread, t.ID)
@@ -261,6 +267,7 @@ func (o *OpenRuns) CountCalled(caller event.RunID) int { return len(o.called[cal
 func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*OpenRun) {
 	waitOf := o.Waits(agents)
 	for _, e := range o.Order {
+		// The first two cases skip a run that fails a filter.
 		switch {
 		case e.Gone, !q.HasPrefixes(e.ID, e.thread.ID), q.Holder != "" && e.holder != q.Holder, !MatchesLease(e.lease, q.Lease):
 		case q.Wait != "" && waitOf(e) != q.Wait, q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
@@ -285,7 +292,8 @@ func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) 
 	return runs
 }
 
-// waitOf returns what a run without a host waits for, apart from the concurrency of its agent.
+// waitOf returns what a run without a host waits for, apart from the concurrency of its agent. A wait for its thread, a time, a
+// message or a call (Deferred) comes first, then a pause, and then its limit, unless it still has a slot (PlacedWith).
 func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
 	d := e.dispatch
 	if !d.Deferred() && agents.Of(d.OrZero().Agent).Paused {

@@ -10,19 +10,22 @@ const keyOverhead = 48
 // Overlay holds the changes that Apply has made since the previous cut. A cut freezes the active overlay, so that a flush can
 // write it to Badger, and begins a new one. Apply changes the active overlay under the machine's lock. A frozen one is never
 // changed again.
+//
+// The methods that record a change also estimate its size with [Overlay.Grow], which decides when the next flush is due. The plain
+// numbers in these calls are rough sizes in bytes.
 type Overlay struct {
 	// Meta describes the whole state up to and including this overlay, such as the last applied entry of the log.
 	Meta Meta
 
-	Names      map[event.RunID]NameEntry
-	Runs       map[StreamID]*Run
+	Names      map[event.RunID]NameEntry // zero: the id is forgotten
+	Runs       map[StreamID]*Run         // nil: deleted
 	Changed    map[StreamID]change
-	Chunks     map[StreamID]*Chunk
-	frames     map[*Chunk][][]byte    // of framed records. Unlike the chunks, they are dropped after the flush
-	spans      map[spanID]*event.Span // nil: closed
-	Used       map[StreamID][]event.IDHash
+	Chunks     map[StreamID]*Chunk         // the new records of each run or stream
+	frames     map[*Chunk][][]byte         // events that arrived compressed. Unlike the chunks, they are dropped after the flush
+	spans      map[spanID]*event.Span      // messages, tool calls and the like that have begun; nil: closed
+	Used       map[StreamID][]event.IDHash // the ids that a run's new events have used
 	Producers  map[StreamID]map[event.ProducerID]*Producer
-	Doomed     map[StreamID]deletedRun
+	Doomed     map[StreamID]deletedRun  // deleted runs, whose keys a background sweep removes later
 	relabelled map[StreamID]labelSource // for runs with changed labels: what Badger has indexed
 	locks      map[event.LockName]*Lock
 	roster     *event.Roster // nil: unchanged
@@ -38,17 +41,17 @@ type Overlay struct {
 
 	nameChanges map[string]int // by key: +1 if the [NameIndex] gets it after the flush, and -1 if it loses it
 
-	removed       map[string]struct{} // see remove
-	ForgottenRuns []StreamID
+	removed       map[string]struct{} // keys that the flush deletes after all its other writes
+	ForgottenRuns []StreamID          // deleted runs whose ids are free again
 
 	Pairs map[string][]byte // keys and values that are written as they are
 
 	Archive *Archive        // nil: unchanged
-	waiting map[string]bool // keys of the index of waiting runs; false: removed
+	waiting map[string]bool // keys of the index of ended runs that wait for the archive; false: removed
 
 	Bytes int // estimated size of the transaction that writes it
 	Keys  int
-	// continued is the number of logs that have records in this overlay and before it.
+	// continued is the number of logs that have records in this overlay and before it. It raises the overlay's limits.
 	continued int
 
 	Written *View // of the store right after this was written to it
@@ -228,6 +231,7 @@ func (o *Overlay) SetPair(key, value []byte) {
 	}
 	o.Bytes += len(value)
 	o.Pairs[string(key)] = value
+	// An earlier command can have removed the key. That removal would come last in the flush, and undo this write.
 	delete(o.removed, string(key))
 }
 
@@ -264,11 +268,12 @@ func chunkOf(o *Overlay, r *LogHead) *Chunk {
 	return c
 }
 
-// AddRecord appends one record to its log and extends the log's chain.
+// AddRecord appends one record to its log, and extends the log's chain, which is the rolling hash over its records.
 func (o *Overlay) AddRecord(r *LogHead, epoch event.Epoch, t event.Time, raw []byte) {
 	c := chunkOf(o, r)
 	before := len(c.Buf)
 	countRecord(o, r, c.append(epoch, t, raw))
+	// The flush stores the records in segments of about maxSegmentBytes, each under its own key.
 	if before/maxSegmentBytes != len(c.Buf)/maxSegmentBytes {
 		o.Grow(segmentKeyBytes) // one more segment
 	}

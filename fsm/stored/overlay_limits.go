@@ -1,13 +1,17 @@
 package stored
 
-// A flush writes a head, a segment and usually a producer for each log that got records, also for a single record. If
-// thousands of runs shared a small overlay, each append would cost these three keys, and segments would be too small to
-// compress. So the limits of an overlay grow with the number of continued logs: those with records
-// both in this overlay and before it.
+// An overlay holds the changes in memory until a flush writes them to disk. A "cut" freezes it for that. This file decides when
+// the overlay is large enough for a cut, and when it is full.
+//
+// A log is the records of one run or stream. A flush writes a head, a segment and usually a producer for each log that got records,
+// also for a single record. If thousands of runs shared a small overlay, each append would cost these three keys, and segments would
+// be too small to compress. So the limits of an overlay grow with the number of continued logs: those with records both in this
+// overlay and before it.
 const (
 	cutBytes = 1 << 20
 	cutKeys  = 8000
 
+	// Each continued log raises the limits by bytesPerLog and keysPerLog. Each logsPerInterval of them delay the flush by one interval.
 	bytesPerLog     = 4 << 10
 	keysPerLog      = 8
 	logsPerInterval = 512

@@ -2,11 +2,13 @@ package stored
 
 import "github.com/runlog/runlog/event"
 
-// threadOverlay is the part of an [Overlay] with the changes of threads: their heads, the positions of their runs, and their
-// interrupts.
+// threadOverlay is the part of an [Overlay] with the changes of threads that are not on disk yet: their heads, the positions
+// ("places") of their runs, and their interrupts. This file records these changes, and writes them in a flush.
 type threadOverlay struct {
-	Threads    map[event.ThreadID]*ThreadChange
-	Heads      map[Fingerprint]*ThreadHead // those of Threads, and those that have only lost positions; zero: forgotten
+	Threads map[event.ThreadID]*ThreadChange
+	// Heads has the heads of Threads, and those of the threads that have only lost positions, whose ids may no longer be known.
+	// The zero head means that the thread is forgotten.
+	Heads      map[Fingerprint]*ThreadHead
 	Places     map[Place]Placed
 	Interrupts map[Fingerprint]map[Fingerprint]*Interrupt // by thread and id; nil: forgotten
 }
@@ -28,6 +30,7 @@ func (o *Overlay) SetPlace(r *Run, p Placed) {
 	}
 	at := Place{FingerprintOf(r.Thread), r.Ordinal}
 	o.Places[at] = p
+	// If this overlay has forgotten an earlier thread with the same id, the flush must not delete the new position.
 	delete(o.removed, string(positionKey(at)))
 }
 
@@ -56,8 +59,8 @@ func (w *Writer) threads(o *Overlay) {
 	}
 	for id, t := range o.Threads {
 		fp := FingerprintOf(id)
-		// The list of threads is keyed by the time of their last activity. Remove the old key if that time has changed, or
-		// if the thread has no runs left.
+		// The list of threads is keyed by the time of their last activity, and Was is the time under which Badger has this one, or 0.
+		// Remove the old key if that time has changed, or if the thread has no runs left (Live).
 		if t.Was != 0 && (t.Was != t.Activity || t.Live == 0) {
 			w.del(ActivityKey(t.Was, fp))
 		}
@@ -75,6 +78,7 @@ func (w *Writer) threads(o *Overlay) {
 	for thread, of := range o.Interrupts {
 		for id, i := range of {
 			key := InterruptKey{thread, id}.bytes()
+			// A forgotten interrupt gets an empty value.
 			if i == nil {
 				w.Put(key, nil)
 			} else {

@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Pack is what the state knows about a pack: an object in the archive with many ended runs.
+// Pack is what the state knows about a pack: an object in the archive with many ended runs. Each of these runs has a [Pointer] to it.
+// A node can still have "copies" of the runs, which are their records on its own disk.
 type Pack struct {
 	ID      event.PackID
 	Size    uint64
@@ -73,6 +74,7 @@ func DecodePack(id event.PackID, b []byte) (*Pack, error) {
 
 // PacksAfter returns the packs that follow a pack in the order of their keys, at most limit. The zero id is before all.
 func PacksAfter(txn *badger.Txn, after event.PackID, limit int) (packs []Pack, err error) {
+	// The key with a zero byte appended is the next possible key.
 	err = badgerdb.ScanFrom(txn, []byte{keyPack}, append(PackKey(after), 0), func(key, value []byte) (bool, error) {
 		p, err := DecodePack(parsePackKey(key[1:]), value)
 		if p != nil {
@@ -83,7 +85,8 @@ func PacksAfter(txn *badger.Txn, after event.PackID, limit int) (packs []Pack, e
 	return packs, err
 }
 
-// PackMembers calls f with the runs whose pointers lead to a pack, in the pack's order.
+// PackMembers calls f with the runs whose pointers lead to a pack, in the pack's order. The stored list has the runs that came with
+// the pack. Some can have been deleted or moved to another pack since, so each pointer is checked.
 func PackMembers(txn *badger.Txn, id event.PackID, f func(StreamID, *Pointer) error) error {
 	list, _, err := badgerdb.LookUp(txn, packKey([]byte{keyPackRuns}, id))
 	if err != nil {
@@ -117,7 +120,8 @@ func (o *Overlay) AddPack(p *Pack, runs []StreamID) {
 	o.SetPair(CopiesKey(p.LastEnd, p.ID), nil)
 }
 
-// ForgetPack removes a pack. Its keys are overwritten, not deleted: nothing may rely on Badger's deletes.
+// ForgetPack removes a pack. Its keys get empty values, because Badger can bring a deleted key back. A cluster that forgets ids
+// also deletes the keys.
 func (o *Overlay) ForgetPack(id event.PackID) {
 	for _, key := range [][]byte{PackKey(id), packKey([]byte{keyPackRuns}, id)} {
 		if o.SetPair(key, nil); o.Meta.Retention.ForgetAfterMs != nil {
@@ -131,7 +135,7 @@ func CopiesKey(lastEnd event.Time, id event.PackID) []byte {
 	return packKey(binary.BigEndian.AppendUint64([]byte{keyCopies}, uint64(lastEnd)), id)
 }
 
-// PacksWithCopies returns the packs of whose runs this node can still have copies, if all these runs ended until a time.
+// PacksWithCopies returns the packs of whose runs this node can still have copies, and whose last run ended at until or earlier.
 // Only ID and LastEnd are set. It returns at most limit, beginning after the given one.
 func PacksWithCopies(txn *badger.Txn, after *Pack, until event.Time, limit int) (packs []Pack, err error) {
 	err = badgerdb.ScanFrom(txn, []byte{keyCopies}, append(CopiesKey(after.LastEnd, after.ID), 0), func(key, _ []byte) (bool, error) {

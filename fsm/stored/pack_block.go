@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// A pack is an object in the archive with many ended runs. This file writes and reads their records. A segment has consecutive
+// records of one run, and the run's chain, a rolling hash, before and after them. A "sealed" value ends with its checksum.
+//
 // A pack begins with PackMagic. Then come the blocks of its runs. A block has consecutive merged segments of one run:
 // for each its length as uvarint, then the value as Badger would store it under the key of an ordinary segment.
 const (
@@ -37,6 +40,7 @@ func (b Block) Matches(data []byte) bool {
 // offset must be below the run's tail.
 func (p *Pointer) BlockAt(offset event.Offset) (b Block, first, end event.Offset) {
 	b = Block{Pack: p.Pack, Offset: int64(p.Offset)}
+	// The blocks follow each other without gaps, so their sizes and their numbers of records are added up.
 	for _, next := range p.Blocks {
 		b.Offset, b.Size, b.Hash = b.Offset+b.Size, int64(next.Size), next.Hash
 		if first, end = end, end+event.Offset(next.Records); offset < end {
@@ -46,14 +50,15 @@ func (p *Pointer) BlockAt(offset event.Offset) (b Block, first, end event.Offset
 	return b, first, end
 }
 
-// WriteBlocks checks a run's segments and gives put the run's blocks. data is valid only during the call. It also gives
-// each the run's records, so that the caller need not decompress them again. each must return true.
+// WriteBlocks checks a run's segments, merges them, and passes the run's blocks to put. data is valid only during that call. It also
+// passes the run's records to the function each, so that the caller need not decompress them again. That function must return true.
 func (st *Store) WriteBlocks(txn *badger.Txn, sid StreamID, tail event.Offset, chain uint64,
 	each func(event.Record) bool, put func(records uint64, data []byte) error,
 ) error {
 	var block []byte
 	var records uint64
 	m := merger{packer: st.Packer, sid: sid, each: each, put: func(first event.Offset, count int, value []byte) error {
+		// 16 bytes are left for the segment's length and checksum.
 		if len(block) > 0 && len(block)+len(value) > maxBlockBytes-16 {
 			if err := put(records, block); err != nil {
 				return err
@@ -74,6 +79,7 @@ func (st *Store) WriteBlocks(txn *badger.Txn, sid StreamID, tail event.Offset, c
 func eachSealed(sid StreamID, first event.Offset, block []byte, f func(key, sealed []byte, end event.Offset) error) error {
 	for r := encoding.Read(block); len(r.Rest()) > 0; {
 		sealed := r.Bytes()
+		// A segment begins with its version (1 byte), and then the number of its records.
 		count, n := binary.Uvarint(sealed[min(1, len(sealed)):])
 		if n <= 0 {
 			return fmt.Errorf("the segment at %d has no header", first)
@@ -100,6 +106,7 @@ func (st *Store) EachInBlock(p *Pointer, data []byte, from event.Offset, f func(
 		if err != nil {
 			return err
 		}
+		// Each segment must continue the chain of the one before, and the run's last one must end with the pointer's chain.
 		if last.count > 0 && s.before != last.after || end == p.Tail() && s.after != p.Chain {
 			return fmt.Errorf("the segment at %d does not fit the chain", s.first)
 		}

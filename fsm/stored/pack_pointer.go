@@ -13,7 +13,11 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Pointer says where an archived run is. If a run has one, its segments on this node are only a copy.
+// This file has the pointers of archived runs, and says whether this node still has a run's records. It also has lookups of the
+// heads of runs that may be deleted, and of many runs at once.
+
+// Pointer says where an archived run is: in which pack, an object in the bucket, and in which of its blocks. If a run has one, its
+// records on this node are only a copy.
 type Pointer struct {
 	Pack event.PackID
 	event.PackedRun
@@ -66,6 +70,7 @@ func DecodePointer(sid StreamID, b []byte) (*Pointer, error) {
 	}
 	p := &Pointer{Pack: event.PackID{Cluster: d.Text(), Term: d.Uvarint(), Number: d.Uvarint()}, Deleted: d.Flag()}
 	p.SID, p.Chain, p.Offset = event.SID(sid), d.Uint64(), d.Uvarint()
+	// Count takes the least size of an element: two uvarints and the hash.
 	for range d.Count(10) {
 		p.Blocks = append(p.Blocks, event.PackBlock{Records: d.Uvarint(), Size: d.Uvarint(), Hash: d.Uint64()})
 	}
@@ -85,8 +90,8 @@ func GetPointer(txn *badger.Txn, sid StreamID) (*Pointer, error) {
 	return DecodePointer(sid, value)
 }
 
-// HasCopy reports whether this node has all segments of an archived run. The two keys that it looks for are the first
-// that are removed.
+// HasCopy reports whether this node has all segments of an archived run. It looks for the mark of a complete merge, and for the
+// first unmerged segment. When a copy is removed, these two keys go first. So if one of them exists, the rest does, too.
 func HasCopy(txn *badger.Txn, sid StreamID) (bool, error) {
 	for _, key := range [][]byte{LogKey(KeyMerged, sid), offsetKey(KeySegment, sid, 0)} {
 		if _, err := txn.Get(key); err == nil {
@@ -122,7 +127,8 @@ func (st *Store) Dropped(sid StreamID) (dropped bool, err error) {
 	return dropped, err
 }
 
-// LiveRun is [HeadRun] for a run that can have been deleted long ago. An export has no heads of such runs.
+// LiveRun reads a run's head and metadata, or returns nil if the run is deleted. Unlike [HeadRun], it accepts a missing head, because
+// a state that came from a snapshot or a backup has no heads of deleted runs.
 func LiveRun(txn *badger.Txn, sid StreamID) (*Run, error) {
 	value, found, err := badgerdb.LookUp(txn, LogKey(KeyHead, sid))
 	if !found {

@@ -22,7 +22,7 @@ const (
 )
 
 // Producer is what a run stores of an idempotent producer (Durable Streams, section 5.2.1).
-// Records are replaced, never changed in place, once a cut may have seen them.
+// A value is replaced, never changed in place, because a flush can be reading it.
 type Producer struct {
 	ID       event.ProducerID
 	Epoch    uint64
@@ -30,7 +30,7 @@ type Producer struct {
 	lastTime event.Time
 	// recent holds the last appends, oldest first; the last one is LastSeq's.
 	recent    []Remembered
-	Forgotten bool // kept as a mark, not deleted: nothing may rely on Badger's deletes
+	Forgotten bool // it has made room for another one. Its key stays, because Badger can bring a deleted key back
 }
 
 // Remembered is one stored append of a producer. A retry of the request gets the same offsets.
@@ -40,7 +40,7 @@ type Remembered struct {
 	Body  uint64 // see [event.HashBody]
 }
 
-// Next returns the producer after one more append.
+// Next returns the producer after one more append. p is nil for a new producer. A new epoch begins without stored appends.
 func (p *Producer) Next(ref *event.Producer, now event.Time, r Remembered) *Producer {
 	n := &Producer{ID: ref.ID, Epoch: ref.Epoch, LastSeq: ref.Seq, lastTime: now}
 	if p != nil && p.Epoch == ref.Epoch {
@@ -56,6 +56,7 @@ func (p *Producer) Next(ref *event.Producer, now event.Time, r Remembered) *Prod
 
 // Lookup finds the append with that sequence number, at the producer's present epoch.
 func (p *Producer) Lookup(seq uint64) (Remembered, bool) {
+	// back is how many appends came after the wanted one.
 	if back := p.LastSeq - seq; seq <= p.LastSeq && back < uint64(len(p.recent)) {
 		return p.recent[uint64(len(p.recent))-1-back], true
 	}

@@ -4,11 +4,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file has the framing of a run's events, and the closing events with which the cluster ends a run, whose size depends on it.
+// This file has the framing of a run's events, and chooses the closing events with which the cluster ends a run when no host does.
+// Framing comes from the Durable Streams protocol, whose clients can wrap each event in a numbered record.
 
 // framing says how a run's log holds its events: bare, or each wrapped in a numbered record (see [event.Wrap]). The first
-// event that a client writes decides this. Until then, the run has the framing that its opener reads, and only the cluster's
-// own events use that. The zero value is a run with bare events, or without events.
+// event that a client writes decides this. Until then, Records says what the client that opened the run expects to read, in case the
+// cluster must write the closing events. The zero value is a run with bare events, or without events.
 type framing struct {
 	Records bool
 	Seq     uint64 // of the last record
@@ -27,19 +28,22 @@ func (f *framing) decode(d *Decoder) {
 }
 
 // Closers returns the events with which the cluster ends the run, and the status that they give it. This is the wanted one, unless
-// the run has timed out.
+// the run has timed out or has diverged.
 func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, event.Status) {
 	p := r.Progress()
 	if r.Dispatch.TimedOut() {
 		return event.TimeoutClosers(&p, r.ID, r.Thread), event.StatusFailed
 	}
+	// Hosts have given the run back, because their code does not fit its step records.
 	if d := r.Dispatch; d != nil && d.GivenBack.Failed {
 		return event.DivergedClosers(&p, r.ID, r.Thread, d.GivenBack.Message), event.StatusFailed
 	}
+	// No host has ever got the run: it never had a lease, and has only its RUN_STARTED.
 	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= event.LevelJobs {
 		return event.UnhostedClosers(&p, r.ID, r.Thread), wanted
 	}
 	closers := event.Closers(&p, r.ID, r.Thread, wanted)
+	// The only remaining reason for a failure is that too many hosts have died with the run. Newer levels have a better message.
 	if wanted == event.StatusFailed && level >= event.LevelIdleRuns {
 		closers[len(closers)-1].Raw = []byte(tooManyTakeovers)
 	}

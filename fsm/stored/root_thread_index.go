@@ -9,9 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// A root thread is one whose newest run has no caller. The index of root threads lists them by their activity and by their
-// ids, so that a list of threads without children need not read the children's threads. It only names candidates: if a user
-// has written into the thread of a child, the index has that thread too.
+// A run with a caller is a child that another run has created, in a thread of its own. A root thread is one whose newest run has no
+// caller. The index of root threads lists them by their activity and by their ids, so that a list of threads without children need not
+// read the children's threads. It only names candidates: if a user has written into the thread of a child, the index has that thread too.
 //
 // Each node builds its own index, and exports do not contain it. An older version can have left outdated entries. So
 // building first removes all entries, and flushes add none meanwhile.
@@ -60,7 +60,8 @@ func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
 	children := ChildThreads(o)
 	for id, t := range o.Threads {
 		fp := FingerprintOf(id)
-		// was: the index had the thread before this overlay. is: it must have it afterwards. Both are corrected below.
+		// was: the index had the thread before this overlay. is: it must have it afterwards. Both are corrected below. t.Was is the
+		// thread's time of activity before the overlay, or 0 if it had no runs. t.Live is the number of its runs.
 		was, is := t.Was != 0, t.Live > 0 && !children[id]
 		var err error
 		// The thread of a call is usually not in the index, so check. Deleting an entry that does not exist would leave a
@@ -94,16 +95,17 @@ func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
 	return w.Err
 }
 
-// rootPhases has the kinds of keys that building reads, in its order. It removes those of the index, and enters the threads.
+// rootPhases has the kinds of keys that building reads, in its order. The first two phases remove the old entries of the index. The
+// third reads the heads of threads, and enters them.
 var rootPhases = []byte{KeyRootActivity, keyRootID, keyThreadHead}
 
-// keepsRootThreads reports whether flushes write the index.
+// keepsRootThreads reports whether flushes write the index. They do so from the last phase of building on.
 func (s *Store) keepsRootThreads() bool {
 	return len(s.roots.from) > 0 && s.roots.from[0] == keyThreadHead
 }
 
 // IndexRootThreads continues to build the index, if it is not complete: for a new state, for one that an older version has
-// written, and after a restore. It reads at most most keys.
+// written, and after a restore. The parameter most limits the keys that it reads.
 func (s *Store) IndexRootThreads(most int) (did bool, err error) {
 	if s.roots.whole {
 		return false, nil

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the head of a run: its stored state without its records, and the encoding of that state.
+// This file has the head of a run: its stored state without its records, and the encoding of that state. It also has the run's open
+// spans, and its view for readers. A span is something that an event has begun and none has ended yet, such as a message or a tool call.
 
 // LogHead is what Apply keeps of a log of records, whether a run's or a plain stream's.
 type LogHead struct {
@@ -25,17 +26,17 @@ type Head struct {
 	Thread event.ThreadID
 	Parent event.RunID
 	LogHead
-	Strict   bool
+	Strict   bool // its events must follow the strict grammar
 	Status   event.Status
 	Started  bool     // the run has an event
 	LastSeq  uint64   // of the last span that was started
-	OpenSeqs []uint64 // which spans are open: what is stored of others does not count
+	OpenSeqs []uint64 // the numbers of the open spans, each of which has its own key
 
 	Epoch      event.Epoch
 	Holder     event.HolderID
 	LeaseMs    int64
 	Lease      event.LeaseState // empty: never leased
-	TakeoverMs *int64
+	TakeoverMs *int64           // how long the run may be without a live lease before the cluster ends it; nil: for ever
 	// WindowMs is the takeover window that a release has set for the next host. If it is nil, TakeoverMs counts.
 	WindowMs *int64
 
@@ -46,11 +47,11 @@ type Head struct {
 
 	StartedAt, UpdatedAt, EndedAt event.Time
 
-	Used    uint64 // how many ids the run has used
-	UsedXor Fingerprint
+	Used    uint64      // how many ids the run has used
+	UsedXor Fingerprint // of their hashes, so that a lost id is noticed
 
-	CreateKey   event.IdempotencyKey
-	CreateEpoch event.Epoch // that the creation granted; 0: no lease
+	CreateKey   event.IdempotencyKey // of the request that has created the run
+	CreateEpoch event.Epoch          // that the creation granted; 0: no lease
 	// Acquired holds the last acquisitions that came with a key, oldest first. It is never changed in place.
 	Acquired []Acquisition
 
@@ -67,9 +68,10 @@ type Head struct {
 	// Earlier has the holders of the epochs before the present one, oldest first. It is never changed in place.
 	Earlier []event.EpochHolder
 
-	// Dispatch is nil for most runs. It is never changed in place.
+	// Dispatch is the run's state in the scheduler: which host gets it, and when. It is nil for most runs, and never changed in place.
 	Dispatch *event.Dispatch
-	// Origin is nil for most runs of an open cluster. It is never changed in place.
+	// Origin says who has created the run, and which run it retries. Without access control, it is nil for most runs. It is never
+	// changed in place.
 	Origin *Origin
 }
 
@@ -154,6 +156,7 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 // The head lists the open spans. A span that is not in this list does not count, even if its key still exists.
 func (h *Head) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 256)}}
+	// Use the oldest version that has all fields in use, so that older nodes can read the head.
 	job := hasJob(h.Dispatch)
 	ending := job || hasEnding(h.Dispatch)
 	switch {
@@ -215,6 +218,7 @@ func (h *Head) encode() []byte {
 	e.Uvarint(uint64(h.Ordinal))
 	e.Uvarint(h.Answers)
 	h.Framing.encode(&e)
+	// The condition is true from version 5 on. Version 4 has RetainMs without a flag, and version 3 has none.
 	if len(h.Earlier) > 0 || h.Dispatch != nil || h.Origin != nil {
 		e.optionalVarint(h.RetainMs)
 		e.Uvarint(uint64(len(h.Earlier)))
@@ -225,6 +229,7 @@ func (h *Head) encode() []byte {
 	} else if h.RetainMs != nil {
 		e.Varint(*h.RetainMs)
 	}
+	// From version 8 on, the version does not show whether there is an origin.
 	if ending {
 		e.Flag(h.Origin != nil)
 	}
@@ -309,6 +314,7 @@ func DecodeHead(b []byte) (Head, error) {
 	case headVersionTaken, headVersionWaiting, headVersionOrigin, headVersionEnding, headVersionJob:
 		h.RetainMs = d.optionalVarint()
 		n := d.Uvarint()
+		// Version 5 is written only for a run with earlier holders.
 		if n == 0 && v == headVersionTaken || n > MaxEarlier {
 			d.Fail()
 			break
@@ -317,6 +323,7 @@ func DecodeHead(b []byte) (Head, error) {
 			h.Earlier = append(h.Earlier, event.EpochHolder{Epoch: event.Epoch(d.Uvarint()), Holder: event.HolderID(d.Text())})
 		}
 	}
+	// Version 7 always has an origin, and later versions have a flag for it. After an origin, a flag says whether a dispatch follows.
 	hasDispatch := v == headVersionWaiting || v >= headVersionEnding
 	if v == headVersionOrigin || v >= headVersionEnding && d.Flag() {
 		h.Origin = decodeOrigin(&d)
@@ -425,6 +432,7 @@ func (r *Run) Opened(c *event.OpenRunStream) {
 	if c.TakeoverMs != nil {
 		r.TakeoverMs = c.TakeoverMs
 	}
+	// The framing can change only while the run has no events.
 	if r.Tail == 0 {
 		r.Framing.Records = c.Records
 	}

@@ -4,7 +4,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Origin says who has created a run, and which run it continues. Runs of open clusters have none, unless they are retries.
+// Origin says who has created a run, and which run it continues. A retry is a new run that continues a failed one, its parent. In a
+// cluster without access control, only retries have an origin.
 type Origin struct {
 	By event.Creator
 	// First is set if the run retries its parent. It is the run with which the chain of retries began, and FirstBy has
@@ -24,7 +25,7 @@ func decodeOrigin(d *Decoder) *Origin {
 	return &Origin{By: creator(), First: event.RunID(d.Text()), FirstBy: creator()}
 }
 
-// SetOrigin is called for a new run. Both arguments can be nil.
+// SetOrigin is called for a new run. sender is the credential of the request, or nil. retried is nil unless the run is a retry.
 func (h *Head) SetOrigin(sender *event.Sender, retried *Run) {
 	var o Origin
 	if sender != nil {
@@ -70,7 +71,8 @@ func (h *Head) Author() event.Creator {
 	return h.Origin.By
 }
 
-// Failed reports whether a retry can continue the run: it has failed, is lost, or is [Head.Unanswered].
+// Failed reports whether a retry can continue the run: it has failed, is lost, or is a child that got no decision in time
+// ([Head.Unanswered]).
 func (h *Head) Failed() bool {
 	return h.Status == event.StatusFailed || h.Status == event.StatusLost || h.Unanswered()
 }

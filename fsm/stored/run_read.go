@@ -11,6 +11,7 @@ import (
 )
 
 // This file reads a run from Badger: its head, metadata, open spans, used ids and producers. segment_read.go reads its records.
+// A span is a message, a tool call or the like that has begun and not ended. The used ids are those that the run's events have named.
 
 // GetRun reads a run's head, open spans and metadata.
 func GetRun(txn *badger.Txn, s StreamID) (*Run, error) {
@@ -83,6 +84,7 @@ func GetSpans(txn *badger.Txn, r *Run) error {
 		}
 		r.Open = append(r.Open, span)
 	}
+	// From now on Open has the spans. [Run.EncodeHead] derives the numbers from it again.
 	r.OpenSeqs = nil
 	return nil
 }
@@ -94,6 +96,7 @@ func ScanUsed(txn *badger.Txn, s StreamID, ids *HashSet[event.IDHash]) error {
 	it := txn.NewIterator(opt)
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
+		// The hash follows the key's kind (1 byte) and the stream id (16 bytes).
 		ids.Add(event.IDHash(it.Item().Key()[17:]))
 	}
 	return nil

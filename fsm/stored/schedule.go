@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Schedule is what the cluster keeps about a schedule. A value is never changed after [Schedules.Set].
+// Schedule is what the cluster keeps about a cron schedule, which creates a run at each of its times. This file has its stored form.
+// A value is never changed after [Schedules.Set].
 type Schedule struct {
 	ID event.ScheduleID
 	event.SchedulePlan
@@ -61,6 +62,7 @@ func (s *Schedule) EncodeSettings() []byte {
 	e.Text(string(s.Owner.Key))
 	e.Flag(s.Owner.Revocable)
 	e.Flag(s.Paused)
+	// The longer version is used only if needed, so that older nodes can read the value. The first byte is the version.
 	if s.RetainMs != nil {
 		e.B[0] = scheduleVersionLonger
 		e.Varint(*s.RetainMs)
@@ -96,6 +98,7 @@ func (res *Resident) loadSchedules(txn *badger.Txn) error {
 		if v != scheduleVersion && v != scheduleVersionLonger {
 			return unknownVersion("a schedule", v, scheduleVersionLonger)
 		}
+		// The two keys of a schedule are neighbours: first the settings, then the progress. Any other order means that one is lost.
 		switch id, part := event.ScheduleID(key[1:len(key)-1]), key[len(key)-1]; {
 		case part == scheduleSettings && s == nil:
 			s = &Schedule{ID: id, SchedulePlan: event.ReadSchedulePlan(&d.Reader)}

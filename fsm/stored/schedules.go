@@ -17,7 +17,7 @@ type Schedules struct {
 	sizes  map[string]int // by tenant
 
 	unchecked map[event.ScheduleID]*Schedule // see TakeUnchecked
-	skipping  int
+	skipping  int                            // see Skipping
 }
 
 type listedSchedule struct {
@@ -56,6 +56,7 @@ func (all *Schedules) Size(tenant string) int { return all.sizes[tenant] }
 // Skipping returns how many schedules have skipped their last three times. Paused ones do not count.
 func (all *Schedules) Skipping() int { return all.skipping }
 
+// count adds a schedule to skipping and sizes (sign +1), or subtracts it (sign -1).
 func (all *Schedules) count(s *Schedule, sign int) {
 	if s.Skipped >= 3 && !s.Paused {
 		all.skipping += sign
@@ -107,6 +108,7 @@ func (all *Schedules) Remove(id event.ScheduleID) {
 // others are in no exact order. Its cost does not depend on the number of the other schedules.
 func (all *Schedules) Due(now event.Time) iter.Seq[*Schedule] {
 	return func(yield func(*Schedule) bool) {
+		// Walk the heap from its root, breadth first. The children of i are 2i+1 and 2i+2, and are never due before i.
 		for next := []int{0}; len(next) > 0; next = next[1:] {
 			if i := next[0]; i < len(all.byTime) && all.byTime[i].due <= now {
 				if !yield(all.byTime[i].Schedule) {
@@ -118,8 +120,9 @@ func (all *Schedules) Due(now event.Time) iter.Seq[*Schedule] {
 	}
 }
 
-// TakeUnchecked returns at most limit schedules that were set, and that it has not returned since. This list is local to the
-// node, and is not part of the replicated state.
+// TakeUnchecked returns at most limit schedules that were set, and that it has not returned since. The leader computes their next
+// times again, because a node with other time zone data can have stored them. This list is local to the node, and is not part of the
+// replicated state.
 func (all *Schedules) TakeUnchecked(limit int) (taken []*Schedule) {
 	for id, s := range all.unchecked {
 		if len(taken) == limit {
@@ -131,8 +134,8 @@ func (all *Schedules) TakeUnchecked(limit int) (taken []*Schedule) {
 	return taken
 }
 
-// SetDue overrides from when on [Schedules.Due] returns a schedule, until the schedule is replaced. This time is local to the
-// node, and is not part of the replicated state.
+// SetDue overrides from when on [Schedules.Due] returns a schedule, until the schedule is replaced. The leader does this if it computes
+// another next time, or cannot compute one. This time is local to the node, and is not part of the replicated state.
 func (all *Schedules) SetDue(s *Schedule, due event.Time) {
 	if i, found := all.search(s.ID); found && all.byID[i].Schedule == s {
 		all.byID[i].due = due

@@ -11,7 +11,10 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// A segment: consecutive records of one run, under the key of the first one's offset.
+// A run's new records are collected in memory in a [Chunk], which a flush stores as segments. This file has both. A "framed" record
+// is a large one that arrived compressed, as a frame of zstd: see compressed_records.go.
+//
+// A segment has consecutive records of one run, under the key of the first one's offset.
 //
 //	field        type     meaning
 //	version      uint8    1: records as they are · 2: records compressed with zstd · 3: in several frames of zstd
@@ -22,7 +25,8 @@ import (
 //	records               per record: epoch uvarint, time uvarint, length uvarint, raw JSON
 //	crc          uint32   CRC-32C of key and value (see [badgerdb.Seal])
 //
-// The chain is xxHash64 over the previous chain and the record. The changes of all runs have the sid zero.
+// The chain is a rolling hash: xxHash64 over the previous chain and the record. The change feed is stored in the same way, under
+// the stream id zero.
 const (
 	segmentPlain      = 1
 	segmentCompressed = 2
@@ -128,6 +132,7 @@ const minPackedBytes = 512
 func (c *Chunk) segments(p *packer, frames [][]byte, put func(first event.Offset, value []byte) error) error {
 	chain := c.chainBefore
 	for i := 0; i < len(c.Starts); {
+		// The next segment gets the records [i, n): as many as fit, but at least one. after is the chain after them.
 		n, after := i, chain
 		size := 0
 		for n < len(c.Starts) {
@@ -186,7 +191,8 @@ type segment struct {
 
 func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }
 
-// unpackedSize returns the memory that decodeSegment needs for a segment with one record. The others are small.
+// unpackedSize returns the memory that decodeSegment needs to decompress a segment with one record, which can be very large. For other
+// segments it returns 0, because they are small.
 func unpackedSize(sealed []byte) int64 {
 	// The header of a segment with one record: version, count (one byte, with the value 1), chainBefore and chainAfter.
 	const header = 1 + 1 + 8 + 8

@@ -11,7 +11,8 @@ import (
 )
 
 // Each flush writes its own segment, so a run that was streamed slowly has many small ones, which compress badly. After the
-// run has ended, the node merges them into large segments.
+// run has ended, the node merges them into large segments. A segment has consecutive records, and the run's chain, a rolling hash,
+// before and after them.
 
 // mergedSegmentBytes is how many bytes of records a merged segment holds, uncompressed.
 const mergedSegmentBytes = 256 << 10
@@ -42,6 +43,7 @@ func (at *Merging) Step(txn *badger.Txn, w *Writer, r *Run) (complete bool, err 
 		return false, err
 	}
 	if complete = at.next == r.Tail; complete {
+		// The key without an offset is the mark. From now on, readers use the merged segments.
 		w.Put(LogKey(KeyMerged, r.SID), nil)
 		*at = Merging{}
 	}
@@ -102,6 +104,7 @@ func (m *merger) add(s segment) error {
 			return err
 		}
 	}
+	// If the merged segment gets no further one, the compressed bytes of this one can be stored as they are.
 	if m.ready = nil; len(m.buf) == 0 {
 		m.first, m.count, m.before, m.ready = s.first, 0, s.before, s.compressed
 	}

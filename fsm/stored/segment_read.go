@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// This file reads the records of a log from its segments in Badger. A missing record is damage.
+// This file reads the records of a run or a stream from Badger. They are stored in segments, each with consecutive records under the
+// offset of its first one. A missing record is damage.
 
 // EachStored calls f with the records [from, to), until f returns false. All of them must exist.
 func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset, f func(event.Record) bool) error {
@@ -41,6 +42,7 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 		if err != nil || more {
 			return err
 		}
+		// The reader has stopped within a large segment, and its next page will begin there. Cache the decompressed records for it.
 		if next < seg.end() && len(seg.records) >= minUnfinishedBytes {
 			seg.compressed = nil
 			v.Store.unfinished.Put(name, seg, cap(seg.records))
@@ -55,7 +57,7 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 
 // segmentName names one value of a segment's key. A reader gets it from its own view, so it finds no deleted or replaced segment.
 type segmentName struct {
-	key     [25]byte
+	key     [25]byte // kind, stream id and offset
 	version uint64
 }
 
@@ -106,6 +108,7 @@ func walkSegments(txn *badger.Txn, s StreamID, from, to event.Offset, load func(
 		}
 	}
 	first := offsetKey(kind, s, next)
+	// A read that begins in the middle needs the segment that contains from, whose key can have a lower offset.
 	if from > 0 {
 		if first, err = segmentAt(txn, kind, s, from); err != nil {
 			return err
@@ -129,6 +132,7 @@ func walkSegments(txn *badger.Txn, s StreamID, from, to event.Offset, load func(
 // loadSegment reads a segment, after the request of ctx has got memory for it.
 func loadSegment(ctx context.Context, txn *badger.Txn, item *badger.Item, p *packer) (segment, error) {
 	size := item.ValueSize()
+	// A large value gets its memory before it is copied, and only a few are loaded at once.
 	if size > memory.SmallBytes {
 		_ = item.Value(func(sealed []byte) error { // this copies nothing, and Sealed reports damage
 			size = max(size, unpackedSize(sealed))
@@ -144,7 +148,9 @@ func loadSegment(ctx context.Context, txn *badger.Txn, item *badger.Item, p *pac
 	if err != nil {
 		return segment{}, fmt.Errorf("read segment: %w", err)
 	}
-	if size <= memory.SmallBytes { // with a slot of p.large, it must not wait
+	// A small value can still be large after decompression. A large one has its memory already, and must not wait for more while it
+	// holds the semaphore.
+	if size <= memory.SmallBytes {
 		if err := memory.Reserve(ctx, memory.Need{Bytes: unpackedSize(sealed)}); err != nil {
 			return segment{}, err
 		}
@@ -171,6 +177,7 @@ func SegmentKind(txn *badger.Txn, s StreamID) (byte, error) {
 
 // segmentAt returns the key of the last segment that begins at or before offset.
 func segmentAt(txn *badger.Txn, kind byte, s StreamID, offset event.Offset) ([]byte, error) {
+	// Only keys of 25 bytes have an offset. The shorter key under KeyMerged is the mark of a complete merge.
 	key := badgerdb.LastKey(txn, LogKey(kind, s), offsetKey(kind, s, offset), func(key []byte) bool { return len(key) == 25 })
 	if key == nil {
 		return nil, fmt.Errorf("%w: no segment of log %s holds record %d", ErrDamaged, s, offset)

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// ImportStore imports an export into a new database beside the present one, and verifies that it is complete. It
-// also returns the part of the new state that is kept in memory.
+// ImportStore imports an export, which is the whole state in a snapshot or a backup, into a new database beside the present one. It
+// verifies that the state is complete, and also returns the part of it that is kept in memory.
 func ImportStore(at Placement, present string, r io.Reader) (st *Store, res Resident, err error) {
 	if st, err = nextStore(at, present); err != nil {
 		return nil, res, err
@@ -29,7 +29,7 @@ func ImportStore(at Placement, present string, r io.Reader) (st *Store, res Resi
 	return st, res, nil
 }
 
-// nextStore makes an empty store beside the one in directory present.
+// nextStore makes an empty store beside the one in directory present. After db-3 comes db-4.
 func nextStore(at Placement, present string) (*Store, error) {
 	if at.InMemory {
 		return newStore("", false, at.Log)

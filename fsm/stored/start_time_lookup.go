@@ -27,6 +27,8 @@ func StartedBefore(txn *badger.Txn, t event.Time, index uint64) (last StreamID, 
 	return last, err
 }
 
+// startedAround returns the last run that it finds before t, and the first one that it finds from t on. It searches over the indexes of
+// the Raft log, because a run's stream id begins with the index of the entry that has created it.
 func startedAround(txn *badger.Txn, t event.Time, index uint64) (last, first StreamID, err error) {
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = []byte{KeyHead}, false
@@ -34,6 +36,7 @@ func startedAround(txn *badger.Txn, t event.Time, index uint64) (last, first Str
 	defer it.Close()
 	for low, high := uint64(0), index+1; low < high; {
 		middle := low + (high-low)/2
+		// r becomes the first run from the middle on that is not deleted.
 		var r *Run
 		it.Seek(LogKey(KeyHead, NewStreamID(middle, 0)))
 		for n := 0; r == nil && n < maxDeletedProbed && it.Valid(); n++ {
@@ -45,10 +48,12 @@ func startedAround(txn *badger.Txn, t event.Time, index uint64) (last, first Str
 		switch {
 		case r != nil && r.StartedAt >= t:
 			first, high = r.SID, middle
+		// r is too early, so continue after the entry that has created it.
 		case r != nil:
 			last, low = r.SID, binary.BigEndian.Uint64(r.SID[:])+1
 		case it.Valid():
 			low = middle + 1 // many deleted runs; the result can be later than necessary
+		// No run is left from the middle on.
 		default:
 			high = middle
 		}

@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// digester hashes all that one transaction sees and that is replicated.
+// digester computes a hash of the replicated state, which is the same on all nodes at the same log index. So it leaves out what differs
+// between nodes: how records are divided into segments, the keys that deleted runs have left, and local copies of archived runs.
 type digester struct {
 	txn    *badger.Txn
 	packer *packer
@@ -68,6 +69,7 @@ func (d *digester) pair(key, value []byte) {
 	d.hash.Write(value)
 }
 
+// records hashes the records of the change feed, of the runs that are not archived, and of the plain streams.
 func (d *digester) records() error {
 	mt, err := readMeta(d.txn)
 	if err == nil {
@@ -100,6 +102,7 @@ func (d *digester) records() error {
 		if err != nil {
 			return err
 		}
+		// The records before first belong to the source from which the stream was forked.
 		return d.log(s.SID, s.first(), s.Tail)
 	})
 }

@@ -12,19 +12,21 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// Store is a database and what the state needs beside it to read it and to write to it. A restore builds another
-// one beside it.
+// Store is the Badger database of the state, with what is needed to read and write it. This file opens it.
+//
+// The database is in a directory such as db-1, which the file CURRENT names. A restore builds the next one, db-2, beside it, and then
+// switches CURRENT.
 type Store struct {
 	*badgerdb.DB
 	Packer  *packer
 	Flushes uint64 // the number of the last flush: see flush_counter.go; only the flusher uses it
 
-	openedAt  uint64 // the number of the last flush when the store was opened
-	threadIDs indexProgress
+	openedAt  uint64        // the number of the last flush when the store was opened
+	threadIDs indexProgress // of the index of thread ids
 	roots     indexProgress // of the index of root threads
 	names     *namePages    // of the index that LoadResident has built
 
-	// unfinished has the segments in the middle of which a read has ended. The next page begins there.
+	// unfinished caches the segments of records in the middle of which a read has ended. The reader's next page begins there.
 	unfinished *memory.Cache[segmentName, segment]
 }
 
@@ -65,7 +67,7 @@ func (s *Store) Close() error {
 // CurrentFile names, in Config.Dir, the directory in use; it is replaced by rename.
 const CurrentFile = "CURRENT"
 
-// IndexFolder, in Config.Dir, has the files of the index. Versions without an index remove it.
+// IndexFolder, in Config.Dir, has the files of the search index. Versions without that index remove it.
 const IndexFolder = "index"
 
 // Placement says where a state is kept.
@@ -113,10 +115,12 @@ func currentName(dir string) (string, error) {
 			return string(b), nil
 		}
 	}
+	// CURRENT is missing, or names no directory that exists.
 	switch len(databases) {
 	case 0: // CURRENT is written before its directory is created
 		return string(b), err
-	case 1: // a second directory exists only while a restore builds it
+	// The only database must be the one in use, because a second one exists only during a restore.
+	case 1:
 		return filepath.Base(databases[0]), nil
 	}
 	return "", fmt.Errorf("%w: %s says %q, which is not there", ErrDamaged, filepath.Join(dir, CurrentFile), b)

@@ -6,9 +6,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Expiries contains the streams that have a TTL or an end, sorted by the earliest time at which they can expire, on two
-// clocks. If a stream was used in the meantime, it gets a later time when its turn comes. So using a stream costs nothing
-// here.
+// Expiries contains the plain streams that expire, sorted by the earliest time at which they can do so. A TTL counts from a stream's
+// last use (Touched), in the cluster's uptime. A fixed end counts in the log's time. So there are two heaps.
+//
+// Using a stream does not change its entry. When the entry is due and the stream was used meanwhile, it gets a later time. So using
+// a stream costs nothing here.
 type Expiries struct {
 	ByUptime, ByTime ExpiryHeap
 }

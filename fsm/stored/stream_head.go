@@ -5,14 +5,15 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// Stream is what Apply keeps of a plain stream. One that was flushed is never changed in place.
+// Stream is what Apply keeps of a plain stream, which is a Durable Stream that is no run. A stream can be a fork, which begins with the
+// records of another stream or a run, its source. A value that was flushed is never changed in place.
 type Stream struct {
 	LogHead
 	Name        event.StreamName
 	ContentType string
 	Closed      bool
 	Gone        bool   // deleted, while forks read its messages
-	LastSeq     string // the largest Stream-Seq accepted
+	LastSeq     string // the largest value of the header Stream-Seq that was accepted
 
 	TtlSeconds *int64
 	ExpiresAt  *event.Time
@@ -29,7 +30,7 @@ type Branch struct {
 	OfRun  bool
 	SID    StreamID // the source's log
 	At     event.Offset
-	// What the request named, which a repeated request must name again.
+	// These are the request's Stream-Fork-Offset and Stream-Fork-Sub-Offset, with which a repeated request is compared.
 	Requested *event.Offset
 	Sub       uint64
 }
@@ -133,7 +134,7 @@ func DecodeStream(b []byte) (*Stream, error) {
 	return s, d.done("stream")
 }
 
-// Generation names the stream among those that its name had.
+// Generation tells the stream from earlier ones with the same name.
 func (s *Stream) Generation() event.Generation { return event.Generation(s.SID.String()) }
 
 // Clocks are the two clocks by which a stream can expire: Now for its end time, and Uptime for its TTL. See [Meta].
@@ -148,14 +149,14 @@ func (m *Meta) Clocks() Clocks { return Clocks{m.Now, m.Uptime} }
 // Expires reports whether the stream ends by itself.
 func (s *Stream) Expires() bool { return s.TtlSeconds != nil || s.ExpiresAt != nil }
 
-// Overdue reports whether the stream has outlived its TTL or its time. One that is gone already
-// lives as long as its forks.
+// Overdue reports whether the stream has outlived its TTL or its time. A deleted stream that forks still read is never overdue: it
+// stays as long as they do.
 func (s *Stream) Overdue(c Clocks) bool { return !s.Gone && s.Expires() && s.Due(c) <= 0 }
 
 // ttlMs is the TTL in milliseconds, cut off at 30,000 years.
 func (s *Stream) ttlMs() int64 { return min(*s.TtlSeconds, 1<<40) * 1000 }
 
-// Due returns in how many milliseconds the stream ends, for one that does.
+// Due returns in how many milliseconds the stream expires. Without a TTL or an end, the result is very large.
 func (s *Stream) Due(c Clocks) int64 {
 	left := int64(1) << 62
 	if s.TtlSeconds != nil {

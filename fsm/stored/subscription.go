@@ -10,8 +10,10 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// Subscription is kept completely in memory. It is changed under the machine's lock, and encoded for storage at each
-// change.
+// Subscription is a subscription of the Durable Streams protocol. It watches streams, which it names or selects by a pattern. When one
+// has new messages, a "wake" notifies the consumer, and lasts until the consumer is done or its lease expires.
+//
+// It is kept completely in memory. It is changed under the machine's lock, and encoded for storage at each change.
 type Subscription struct {
 	SID       StreamID // of its creation: its links are stored under it
 	ID        event.SubscriptionID
@@ -20,13 +22,13 @@ type Subscription struct {
 	CreatedAt event.Time
 	CreateKey event.IdempotencyKey
 
-	Generation uint64
-	WakeID     string // empty: nobody is woken
-	Trigger    event.StreamName
-	Holder     string
-	Deadline   int64 // Meta.Uptime at which the woken consumer's lease is over; 0: it has none
-	Failing    bool
-	Owner      event.KeyID // the key that created it; empty: none
+	Generation uint64           // grows with each wake
+	WakeID     string           // empty: nobody is woken
+	Trigger    event.StreamName // the stream that has caused the wake
+	Holder     string           // the worker that has claimed the wake
+	Deadline   int64            // Meta.Uptime at which the woken consumer's lease is over; 0: it has none
+	Failing    bool             // its webhook cannot be reached
+	Owner      event.KeyID      // the key that created it; empty: none
 
 	pattern []string // config.Pattern in segments
 	Links   map[event.StreamName]*Link
@@ -34,7 +36,7 @@ type Subscription struct {
 
 // Link is one stream that a subscription watches.
 type Link struct {
-	Explicit bool
+	Explicit bool // the subscription names the stream; otherwise only its pattern selects it
 	Acked    event.Offset
 	Tail     event.Offset // the stream's; not stored
 }
@@ -153,8 +155,9 @@ func (s *Subscription) Watches(name event.StreamName) bool {
 	if len(s.pattern) == 0 || name == s.Config.WakeStream {
 		return false
 	}
+	// Most subscriptions belong to other tenants. A check of the first segment rejects them without splitting the name.
 	if first := s.pattern[0]; first != "*" && first != "**" && !strings.HasPrefix(strings.TrimLeft(string(name), "/"), first) {
-		return false // most subscriptions are those of other tenants, and must cost little
+		return false
 	}
 	return MatchSegments(s.pattern, Segments(string(name)))
 }
@@ -163,8 +166,8 @@ func (s *Subscription) Watches(name event.StreamName) bool {
 // last "**", which then takes one more segment. Backtracking to an earlier one could find no other match. So the time is
 // bounded by the product of both lengths, whatever pattern a client sends.
 func MatchSegments(pattern, path []string) bool {
-	at, n := 0, 0         // in pattern and path
-	after, taken := -1, 0 // in pattern, behind the last "**"; in path, behind what that took
+	at, n := 0, 0         // the positions in pattern and in path
+	after, taken := -1, 0 // where to continue after a mismatch: behind the last "**", and behind what it has taken
 	for n < len(path) {
 		switch {
 		case at < len(pattern) && pattern[at] == "**":
@@ -172,6 +175,7 @@ func MatchSegments(pattern, path []string) bool {
 			after, taken = at, n
 		case at < len(pattern) && (pattern[at] == "*" || pattern[at] == path[n]):
 			at, n = at+1, n+1
+		// A mismatch after a "**": let it take one more segment, and try again.
 		case after >= 0:
 			taken++
 			at, n = after, taken
@@ -179,6 +183,7 @@ func MatchSegments(pattern, path []string) bool {
 			return false
 		}
 	}
+	// The path is used up. The rest of the pattern can only match if each of its segments is "**".
 	for at < len(pattern) && pattern[at] == "**" {
 		at++
 	}

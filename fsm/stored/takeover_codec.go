@@ -3,7 +3,10 @@ package stored
 import "github.com/runlog/runlog/event"
 
 // This file stores whether a run was taken over after its host died, with the counts that detect a crash loop: see
-// [event.Suspicion]. It is a part of the dispatch in a run's head.
+// [event.Suspicion]. It is a part of the dispatch, the scheduler's state in a run's head.
+//
+// A streak is a series of deaths of the run's hosts, each less than an hour after the last. Owed is how many steps must still finish
+// before progress counts. LateDeaths counts the deaths for which the number of other suspect runs on the host is not known.
 
 // The byte of a dispatch that says whether the run was taken over.
 const (
@@ -17,6 +20,7 @@ func encodeTakeover(e *Encoder, d *event.Dispatch) {
 	switch {
 	case !d.TakenOver:
 		e.Byte(neverTakenOver)
+	// Without the newer counts, the short form is enough, which older nodes can read.
 	case d.Streak == event.Streak{} && d.Owed == 0:
 		e.Byte(takenOver)
 	default:

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
+// This file has the stored state of a thread: its head, and for each of its runs a position, which the names call a "place". A deleted
+// run leaves a tombstone at its position. When that is removed, too, the position is "forgotten".
+
 // ThreadHead is the stored state of a thread, without its runs. It changes when a run is created, ends or is deleted, and
 // with interrupts, patches and the events that it counts. Other appends do not write it.
 type ThreadHead struct {
@@ -25,9 +28,10 @@ type ThreadHead struct {
 	Metadata string // a JSON object, or empty
 
 	First event.Ordinal // the positions before it are forgotten
-	Cycle uint64        // in which the thread began
+	Cycle uint64        // tells the thread from a forgotten one with the same id
 
-	// These counts show whether an [event.Review] is outdated. They only grow while the thread has interrupts.
+	// These count the thread's approvals, and its events that list tool calls. They show whether a node's check of an approval, an
+	// [event.Review], is outdated. They only grow while the thread has interrupts.
 	Approvals uint64
 	CallLists uint64 // see [event.ListsCalls]
 }
@@ -135,8 +139,12 @@ const timedTombstoneBytes = 17
 // Gone reports whether the run of that position was deleted.
 func (p *Placed) Gone() bool { return p.SID == StreamID{} }
 
-// encode returns 16 bytes for a run, none for one deleted by request, and for a purged one its tail,
-// which takes 1 to 9. With a time, it returns timedTombstoneBytes.
+// encode returns the stored form, whose length tells its kind:
+//
+//   - 16 bytes: the stream id of a run.
+//   - timedTombstoneBytes: a tombstone with the time of the deletion.
+//   - 1 to 9 bytes: the tail of a purged run.
+//   - No bytes: a run that was deleted by request.
 func (p *Placed) encode() []byte {
 	switch {
 	case !p.Gone():
@@ -178,6 +186,7 @@ func positionKey(p Place) []byte {
 
 // ActivityKey sorts threads by their last activity, the latest first.
 func ActivityKey(t event.Time, thread Fingerprint) []byte {
+	// Inverting the bits reverses the order of the times.
 	key := binary.BigEndian.AppendUint64([]byte{KeyActivity}, ^uint64(t))
 	return append(key, thread[:]...)
 }

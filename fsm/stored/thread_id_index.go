@@ -25,6 +25,8 @@ var threadIDsMark = []byte{KeyThreadID}
 
 // threadID enters a new thread into the index, or removes a thread without runs.
 func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
+	// named says that this overlay has changed the entry of a run with the thread's id. t.Live is the number of the thread's runs, and
+	// t.Was is 0 if it had none before this overlay.
 	n, named := o.Names[event.RunID(id)]
 	forgotten := named && n == NameEntry{}
 	switch key := threadIDKey(id); {
@@ -40,7 +42,7 @@ func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
 func threadIDKey(id event.ThreadID) []byte { return append([]byte{KeyThreadID}, id...) }
 
 // IndexThreads continues to build the index, if it is not complete: for a state from before the index existed, and after
-// a restore. It reads at most most keys. Threads that are created in the meantime are added by their flush.
+// a restore. The parameter most limits the keys that it reads. Threads that are created in the meantime are added by their flush.
 func (s *Store) IndexThreads(most int) (did bool, err error) {
 	if s.threadIDs.whole {
 		return false, nil
@@ -50,6 +52,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 		w, seen := Writer{To: txn}, 0
 		p = s.threadIDs
 		err := badgerdb.ScanFrom(txn, []byte{keyThreadHead}, p.from, func(key, value []byte) (bool, error) {
+			// The key with a zero byte appended is the next possible key, at which the next call continues.
 			p.from = append(key, 0)
 			seen++
 			if len(key) != len(ThreadHeadKey(Fingerprint{})) {
@@ -108,6 +111,7 @@ func appendIDs(ids []event.ThreadID, txn *badger.Txn, kind byte, prefix string, 
 	it := txn.NewIterator(opt)
 	defer it.Close()
 	for it.Rewind(); it.Valid() && len(ids) <= most; it.Next() {
+		// A key with only the kind is the index's mark.
 		if key := it.Item().Key(); len(key) > 1 {
 			ids = append(ids, event.ThreadID(key[1:]))
 		}

@@ -9,19 +9,20 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// ThreadSum is the summary of a thread's first runs, which have all ended. It belongs to this node, and can be computed again.
+// ThreadSum caches the summary of a thread's first runs, which have all ended, so that a list of threads need not read them again. It
+// belongs to this node, and can be computed again.
 type ThreadSum struct {
 	Summary projection.ThreadSummary
-	Runs    uint64
-	Last    StreamID
-	Deleted uint64 // the thread's [ThreadHead.Losses] at that time
+	Runs    uint64   // how many runs it covers
+	Last    StreamID // the last of them
+	Deleted uint64   // the thread's [ThreadHead.Losses] at that time
 }
 
 // Deleted returns how many runs of the thread were deleted.
 func (t *ThreadHead) Deleted() uint64 { return uint64(t.Next) - t.Live }
 
-// Losses returns a number that changes when a run of the thread is deleted. A new thread with the id of a forgotten one has
-// other numbers. So while it is the same, the thread's ended runs are the same, too.
+// Losses returns a number that changes when a run of the thread is deleted. Its high bits have the thread's cycle, which tells it from a
+// forgotten thread with the same id. So while the number is the same, the thread's ended runs are the same, too.
 func (t *ThreadHead) Losses() uint64 { return t.Cycle<<40 + t.Deleted() }
 
 // Fits reports whether the thread still has the runs of the sum.
@@ -34,7 +35,8 @@ func threadSumKey(id event.ThreadID) []byte {
 	return append([]byte{KeyThreadSum}, thread[:]...)
 }
 
-// GetThreadSum returns the sum of a thread. It has no runs if there is none that can be read and has this version.
+// GetThreadSum returns the cached summary of a thread. The result is zero if there is none, if it cannot be read, or if it was
+// computed by other rules than version names.
 func GetThreadSum(txn *badger.Txn, id event.ThreadID, version string) ThreadSum {
 	value, _, err := badgerdb.LookUp(txn, threadSumKey(id))
 	r := encoding.Read(value)

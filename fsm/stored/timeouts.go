@@ -6,8 +6,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Timeouts has the runs with a [Head.Deadline] in a heap, so that the leader finds those that are due. It is derived from their
-// heads, and is only in memory.
+// Timeouts has the runs with a [Head.Deadline] in a heap, so that the leader finds those that are due. A deadline is a timeout, or the
+// expiry of a child's interrupt. The heap is derived from the runs' heads, and is only in memory.
 type Timeouts struct {
 	heap  deadlineHeap
 	bySID map[StreamID]*deadline

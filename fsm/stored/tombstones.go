@@ -9,7 +9,8 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Tombstones reads what deleted runs have left in a view. One goroutine can use it, and must close it.
+// Tombstones reads what deleted runs have left in a view: their names, which are their ids, and their positions ("places") in their
+// threads. The leader searches them for those that can be removed. One goroutine can use it, and must close it.
 type Tombstones struct {
 	txn            *badger.Txn
 	positions      *badgerdb.Cursor
@@ -28,7 +29,7 @@ func (t *Tombstones) Close() {
 	t.parents.Close()
 }
 
-// Time returns the log time of the view. The runs that it has were not deleted before.
+// Time returns the log time of the view. A run that the view has as not deleted can only be deleted from this time on.
 func (t *Tombstones) Time() (event.Time, error) {
 	mt, err := readMeta(t.txn)
 	return mt.Now, err
@@ -85,6 +86,7 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 // Place is [GetPlace]. It costs less if the positions come in order.
 func (t *Tombstones) Place(at Place) (Placed, error) {
 	value, found, err := t.positions.LookUp(positionKey(at))
+	// A position must exist. GetPlace returns the error for a missing one.
 	if !found {
 		p, missing := GetPlace(t.txn, at)
 		return p, cmp.Or(err, missing)
@@ -92,7 +94,8 @@ func (t *Tombstones) Place(at Place) (Placed, error) {
 	return decodePlaced(value)
 }
 
-// HasDescendant reports whether a run has this id as its parent, or whether the id of a child begins with it.
+// HasDescendant reports whether a run has this id as its parent, or whether the id of a child begins with it. A child's id is that of
+// its caller's thread, a slash and a suffix.
 func (t *Tombstones) HasDescendant(id event.RunID) (found bool) {
 	stopAtFirst := func(*badger.Item) bool { found = true; return false }
 	parent := FingerprintOf(id)

@@ -32,6 +32,7 @@ func VerifyState(ctx context.Context, dir string) (Report, error) {
 	path := filepath.Join(dir, name)
 	quiet := slog.New(slog.DiscardHandler)
 	st, err := newStore(path, true, quiet)
+	// The text is compared too, for an error that mentions ErrTruncateNeeded without wrapping it.
 	if errors.Is(err, badger.ErrTruncateNeeded) || errors.Is(err, badger.ErrReadOnlyTxn) || err != nil && strings.Contains(err.Error(), badger.ErrTruncateNeeded.Error()) {
 		// The node was killed. Badger must finish its last write as at a normal start, which needs write access.
 		st, err = newStore(path, false, quiet)
@@ -44,7 +45,8 @@ func VerifyState(ctx context.Context, dir string) (Report, error) {
 }
 
 func (st *Store) verify(ctx context.Context) (Report, error) {
-	if _, err := st.loadWithoutNames(); err != nil { // Prove counts the names
+	// Load the state as a start would, which checks it. The index of names is left out, because Prove counts the names itself.
+	if _, err := st.loadWithoutNames(); err != nil {
 		return Report{}, err
 	}
 	return st.Prove(func(int) error { return ctx.Err() })

@@ -9,6 +9,9 @@ import (
 
 // The rules for the archive, which keeps ended runs in packs in a bucket. These commands change its setting, add a
 // pack, and forget packs that no run uses. An archived run has a pointer, which is its position in its pack.
+//
+// A pack is "stale" if it has outdated content, so that the leader must rewrite it. It is "retired" if no run points to it.
+// tx.effect and tx.effects add a change to the state hash, which the nodes compare.
 
 // setArchive changes the setting of the archive.
 func setArchive(tx *transaction, c *event.SetArchive) event.Result {
@@ -19,12 +22,14 @@ func setArchive(tx *transaction, c *event.SetArchive) event.Result {
 	if c.KeepLocalMs != nil {
 		a.KeepLocalMs = *c.KeepLocalMs
 	}
+	// TakeOver lets the leader use a bucket folder with another cluster's token. It stays set until the next claim.
 	a.TakeOver = a.TakeOver || c.TakeOver
 	a.Used = a.Used || a.Enabled
 	a.SetAt = tx.index
 	return archiveChanged(tx)
 }
 
+// claimArchive records a token with which the leader will mark the bucket folder as this cluster's.
 func claimArchive(tx *transaction, c *event.ClaimArchive) event.Result {
 	writableArchive(tx).Claim(c.Token, c.Found)
 	return archiveChanged(tx)
@@ -40,6 +45,7 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 		return event.Result{}, err
 	case existing != nil && existing.SHA256 == c.SHA256:
 		return event.Result{}, nil // a retry of the command
+	// The id belongs to another pack, the archive was never enabled, or the pack is from another cluster or leader term.
 	case existing != nil, !tx.state.Archive.Used, c.Pack.Cluster != mt.ClusterID, c.Pack.Term != mt.LeaderTerm:
 		return refuse(event.ErrStaleVerdict), nil
 	}
@@ -62,6 +68,7 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 		}
 	}
 	a := writableArchive(tx)
+	// If none of the runs could be moved, the pack is retired at once.
 	if pack.Runs = uint64(len(movedRuns)); pack.Runs > 0 {
 		a.Packs++
 		a.Bytes += pack.Size
@@ -109,7 +116,8 @@ func readPackedRuns(tx *transaction, runs []event.PackedRun) (p packedRuns, err 
 	return p, err
 }
 
-// moveRun lets a run point to a new pack. It returns false if the run is deleted, or the pack does not have all of it.
+// moveRun lets a run point to a new pack. It returns false if the run is deleted, or the pack does not have all of it. The
+// tail and the chain, which is the rolling hash of the run's records, show whether the pack has the same records.
 func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before packedRuns) (bool, error) {
 	sid := stored.StreamID(packed.SID)
 	p := &stored.Pointer{Pack: pack, PackedRun: *packed}
@@ -121,16 +129,19 @@ func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before
 	if err != nil {
 		return false, err
 	}
+	// The run is already archived, and moves from its old pack to the new one.
 	if old != nil {
 		if old.Pack == pack || old.Chain != p.Chain || old.Tail() != p.Tail() {
 			return false, nil
 		}
+		// A deleted run keeps its pointer while forks read it. It stays deleted, and lists must not get its summary.
 		if p.Deleted = old.Deleted; p.Deleted {
 			p.Summary = nil
 		}
 		setPointer(tx, p)
 		return true, leavePack(tx, old.Pack)
 	}
+	// The run is archived for the first time, so it leaves the queue of the runs that wait for a pack.
 	r := before.heads[sid]
 	if r == nil || !r.Ended() || r.Chain != p.Chain || r.Tail != p.Tail() {
 		return false, nil

@@ -9,6 +9,9 @@ import (
 
 // The rules for access keys. Apply stores the keys, and removes what is revoked with a key. It never checks a caller's
 // credential: the gateway does that.
+//
+// An access key is a key pair, of which the cluster stores only the public half. After a rotation, a key has several public
+// halves for a time: the current one first, and then the replaced ones that are still valid.
 
 // createKey adds a key. A key that was revoked cannot create another one, also if the request was already on its way.
 func createKey(tx *transaction, c *event.CreateKey) event.Result {
@@ -28,7 +31,8 @@ func createKey(tx *transaction, c *event.CreateKey) event.Result {
 	return event.Result{Created: true}
 }
 
-// countKeys returns how many keys count in the limit of a creator.
+// countKeys returns how many keys count in the limit of a creator. These are the keys that this creator has made. Below
+// [event.LevelEndings], all keys of the cluster share one limit.
 func countKeys(tx *transaction, creator event.KeyID) int {
 	return tx.state.AccessKeys.Count(func(k *event.Key) bool { return tx.level < event.LevelEndings || k.Creator == creator })
 }
@@ -42,6 +46,7 @@ func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
 	k := *old
 	k.Halves = []event.KeyHalf{{Public: c.Public}}
 	if c.OldUntil != 0 {
+		// The half that was current gets its end time now. Older halves keep theirs, and are dropped once it has passed.
 		for i, h := range old.Halves {
 			if i == 0 {
 				h.Until = c.OldUntil
@@ -55,7 +60,7 @@ func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
 	return event.Result{}
 }
 
-// revokeKey removes a key and everything that was created with it.
+// revokeKey removes a key, the keys that it has created, and the subscriptions and schedules of all these keys.
 func revokeKey(tx *transaction, id event.KeyID) event.Result {
 	revoked := make(map[event.KeyID]bool)
 	for _, k := range tx.state.AccessKeys.All() {

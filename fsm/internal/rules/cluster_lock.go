@@ -6,12 +6,14 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for named locks. A lock has a holder, an epoch and a lease time, like the lease of a run.
+// The rules for named locks. A lock has a holder, an epoch and a lease time, like the lease of a run. The lessor is the
+// loop on the leader that notices when that time is over.
 
 // acquireLock gives a lock to a holder with a new epoch, unless another holder has it.
 func acquireLock(tx *transaction, c *event.AcquireLock) event.Result {
 	if l := tx.state.Locks[c.Name]; l != nil {
 		switch {
+		// A retry of the request that has acquired the lock, with the same idempotency key. It gets the same epoch.
 		case c.Key != event.IdempotencyKey{} && c.Key == l.Key:
 			return event.Result{LockEpoch: l.Epoch}
 		case l.Holder != c.Holder:
@@ -46,6 +48,7 @@ func lapseLock(tx *transaction, c *event.LapseLock) event.Result {
 
 func freeLock(tx *transaction, name event.LockName) {
 	delete(tx.state.Locks, name)
+	// The zero lock is the stored form of a free one.
 	lockChanged(tx, name, &stored.Lock{})
 }
 

@@ -22,6 +22,7 @@ func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
 	}
 	tx.effect(c.Term)
 	tx.effects.WriteString(mt.ClusterID)
+	// The cluster was just created from a backup, and this is its first leader.
 	if tx.state.Roster.Load().Refounded {
 		beginEra(tx)
 	}
@@ -42,12 +43,15 @@ func dropMember(tx *transaction, c *event.DropMember) event.Result {
 	return storeRoster(tx, &r)
 }
 
-// raiseLevel stops a build that does not know the level, because it could misread the entries that follow.
+// raiseLevel raises the cluster's level, which is the version of the rules that all nodes use. For a level that this build
+// does not know, it returns an error, which stops the node: the build could misread the entries that follow.
 func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 	if c.Level > event.LevelCurrent {
 		return event.Result{}, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", c.Level, event.LevelCurrent)
 	}
 	r := *tx.state.Roster.Load()
+	// Two levels need data that older runs lack, so reaching them migrates these runs. tx.level is raised first, so that the
+	// migration follows the new rules.
 	if r.Level < event.LevelClaims && c.Level >= event.LevelClaims {
 		tx.level = c.Level
 		if err := markOlderHosted(tx); err != nil {
@@ -60,6 +64,8 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 			return event.Result{}, err
 		}
 	}
+	// Three levels have rules that apply only to what begins after the upgrade, so the roster records its time. A cluster
+	// below LevelSteps has had no step records, and records no time.
 	if r.Level >= event.LevelSteps && r.Level < event.LevelLifetimes && c.Level >= event.LevelLifetimes {
 		r.UpgradedAt = tx.now
 	}
@@ -75,10 +81,12 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 	return result, nil
 }
 
-// markOlderHosted sets [event.Dispatch.Hosted] for the open runs from before [event.LevelClaims]. Their heads do not say
-// who wrote their first event, so it reads that event.
+// markOlderHosted sets [event.Dispatch.Hosted] for the open runs from before [event.LevelClaims]. The flag says that a host
+// with a lease wrote the run's first event, so that no claim may get the run. The heads of older runs do not say who wrote
+// that event, so this function reads it.
 func markOlderHosted(tx *transaction) error {
 	for _, o := range tx.state.OpenRuns.Order {
+		// The list still has some runs that have ended.
 		if o.Gone {
 			continue
 		}
@@ -86,6 +94,7 @@ func markOlderHosted(tx *transaction) error {
 		if err != nil {
 			return err
 		}
+		// A run that never had a lease is not hosted. A run that is not offered to claims needs no flag.
 		if r.Epoch == 0 || !r.Offered() {
 			continue
 		}
@@ -120,6 +129,7 @@ func without(members []event.ClusterMember, id string) []event.ClusterMember {
 
 // setClock stores how far the log's time is ahead of the time of day.
 func setClock(tx *transaction, c *event.SetClock) event.Result {
+	// The log's time never goes back. So if it is further ahead than before, the time of day has gone back.
 	back := c.AheadMs > tx.changes.Meta.AheadMs
 	tx.changes.Meta.AheadMs = c.AheadMs
 	tx.effect(uint64(c.AheadMs))

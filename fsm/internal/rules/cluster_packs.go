@@ -8,13 +8,15 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How commands find and change pointers and packs. Apply never reads a pack: all that it needs of an ended run is in the
-// head, the producers and the interrupts, which stay on every node.
+// The archive keeps ended runs in packs, which are objects in a bucket. An archived run has a pointer to its position in its
+// pack. This file finds and changes pointers and packs, and updates them when a run ends, is patched or is deleted. Apply never
+// reads a pack: all that it needs of an ended run is in the head, the producers and the interrupts, which stay on every node.
 //
-// Commands of earlier levels come here when they delete or patch. They change nothing before the archive was enabled,
-// so their state hashes stay the same.
+// Commands that are older than the archive also call these functions when they delete or patch. The functions change nothing
+// replicated unless the archive was ever enabled (Archive.Used), so the state hashes of those commands stay the same.
 
-// writableArchive returns the active overlay's copy of the archive's state, which can be changed.
+// writableArchive returns the copy of the archive's state that a command may change. It belongs to the active overlay
+// (tx.changes), which holds the changes that are not on disk yet.
 func writableArchive(tx *transaction) *stored.Archive {
 	if tx.changes.Archive == nil {
 		tx.changes.Archive = clonePointer(tx.state.Archive)
@@ -30,7 +32,8 @@ func archiveChanged(tx *transaction) event.Result {
 	return event.Result{}
 }
 
-// findPair returns the value of a key that overlays have as a pair. It is empty if there is none.
+// findPair returns the value of a key that is written with [stored.Overlay.SetPair]: from the overlays, or else from Badger.
+// The value is empty if there is none.
 func findPair(tx *transaction, key []byte) ([]byte, error) {
 	if value, ok := tx.state.MemoryPair(key); ok {
 		return value, nil
@@ -101,6 +104,7 @@ func leavePack(tx *transaction, id event.PackID) error {
 		if p.Runs--; p.Runs > 0 {
 			return
 		}
+		// The last run has left, so the pack is retired, and the leader can delete it from the bucket.
 		p.RetiredAt = tx.index
 		a := writableArchive(tx)
 		a.Packs--
@@ -112,8 +116,8 @@ func leavePack(tx *transaction, id event.PackID) error {
 	})
 }
 
-// recordErasure records that this node's files have content of something that is deleted. So has the archive, at least in its
-// log and its bases.
+// recordErasure records that something was deleted whose content is still in this node's files, so that a later erasure
+// removes it. The archive has that content, too, at least in its continuous backup.
 func recordErasure(tx *transaction) {
 	tx.state.Deletions.Add(1)
 	if tx.state.Archive.Used {
@@ -140,13 +144,15 @@ func archivedRunPatched(tx *transaction, r *stored.Run) error {
 	return outdatePack(tx, p.Pack)
 }
 
-// eraseRun removes a deleted run from the archive's state. If forks read the run, it keeps its pointer.
+// eraseRun removes a deleted run from the archive's state. forked says that streams which were forked from the run still read
+// its records. Then the run keeps its pointer.
 func eraseRun(tx *transaction, r *stored.Run, forked bool) error {
 	recordErasure(tx)
 	if !tx.state.Archive.Used {
 		return nil
 	}
 	p, err := findPointer(tx, r.SID)
+	// The run is in no pack yet, so it only leaves the queue for one.
 	if p == nil {
 		tx.changes.SetWaiting(r, false)
 		return err
@@ -178,7 +184,8 @@ func removePointer(tx *transaction, p *stored.Pointer) error {
 	return leavePack(tx, p.Pack)
 }
 
-// inheritArchive makes all packs those of an earlier cluster.
+// inheritArchive is called after a restore. It counts all packs as written by an earlier cluster. SetAt is 0 if the archive
+// was never set.
 func inheritArchive(tx *transaction) {
 	if tx.state.Archive.SetAt > 0 {
 		writableArchive(tx).Inherit()

@@ -16,6 +16,7 @@ import (
 func adoptRestoredState(tx *transaction, c *event.Refound) event.Result {
 	r := *tx.state.Roster.Load()
 	r.Members = nil
+	// This flag lets the first leader of the new cluster call beginEra.
 	r.Refounded = r.Level >= event.LevelChanges
 	tx.changes.Meta.ClusterID = c.ClusterID
 	tx.effects.WriteString(c.ClusterID)
@@ -32,10 +33,12 @@ const (
 	changesPerEra = 1 << 32
 )
 
-// beginEra is called for the first leader after a restore. It moves the changes beyond all offsets that readers can have, and
-// the locks beyond all epochs. Runs and subscriptions move at their next acquisition, so their holders survive a planned move.
-// Two restores of one backup can have the same cluster id and the same log until here. Only the time tells them apart.
+// beginEra is called for the first leader after a restore. It moves the change feed beyond all offsets that readers can have,
+// and the locks beyond all epochs that holders can have. Runs and subscriptions get higher epochs only at their next
+// acquisition, so that their holders survive a planned move to a new cluster.
 func beginEra(tx *transaction) {
+	// Two restores of one backup should get different era numbers. They can have the same cluster id and the same log until
+	// here, so the step, from 1 to maxEraStep, is a hash that includes the time.
 	step := 1 + xxhash.Sum64(binary.BigEndian.AppendUint64([]byte(tx.changes.Meta.ClusterID), uint64(tx.now)))%maxEraStep
 	r := *tx.state.Roster.Load()
 	r.Refounded = false
@@ -44,6 +47,7 @@ func beginEra(tx *transaction) {
 		era.Began = tx.now
 	}
 	r.Eras = append(slices.Clip(r.Eras), era)
+	// LostCount is above each epoch that the old cluster can have given out after the backup.
 	tx.changes.Meta.LockEpoch = max(tx.changes.Meta.LockEpoch, event.Epoch(era.LostCount()))
 	storeRoster(tx, &r)
 	tx.changes.SkipChanges(event.Offset(step * changesPerEra))

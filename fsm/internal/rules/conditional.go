@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for conditional commands, which are applied only if a run, a stream or a schedule is in an expected state.
+// The rules for conditional commands, which are applied only if a run, a stream or a schedule is in an expected state. They
+// implement If-Match, If-None-Match and an expected tail.
 
 // applyConditional applies a command unless its condition is false.
 func applyConditional(tx *transaction, position int, c *event.Conditional) (event.Result, error) {
@@ -20,6 +21,7 @@ func applyConditional(tx *transaction, position int, c *event.Conditional) (even
 // checkCondition returns a refusal if the condition is false. It lets a repeated request pass, because that writes nothing.
 func checkCondition(tx *transaction, c *event.Conditional) (event.Refusal, error) {
 	s, err := subjectOf(tx, c)
+	// The subject does not exist. That fails a condition that requires it to exist or to have events. Other conditions hold.
 	if missing, ok := errors.AsType[event.Refusal](err); ok {
 		if c.If.NeedsSubject() {
 			return missing, nil
@@ -29,9 +31,12 @@ func checkCondition(tx *transaction, c *event.Conditional) (event.Refusal, error
 	if err != nil {
 		return nil, err
 	}
+	// The append repeats one that was written, or its producer has an outdated epoch. The command's own rule reports either
+	// case, and writes nothing.
 	if p, fenced, err := checkProducer(tx, s.log, producerOf(c.Command)); err != nil || p.repeated() || fenced != nil {
 		return nil, err
 	}
+	// Unless is If-None-Match. If this same request has created the subject, its retry must not fail because it exists now.
 	if c.If.Unless != nil && s.createKey != (event.IdempotencyKey{}) && s.createKey == createKeyOf(c.Command) {
 		return nil, nil
 	}
@@ -60,6 +65,7 @@ func subjectOf(tx *transaction, c *event.Conditional) (subject, error) {
 			return subject{}, err
 		}
 		return subject{&s.LogHead, event.StreamVersion{Generation: s.Generation(), Tail: s.Tail, Closed: s.Closed}, s.CreateKey}, nil
+	// A condition that names neither a run nor a stream is about the schedule of its command.
 	case tx.state.Schedules.Find(scheduleIDOf(c.Command)) == nil:
 		return subject{}, event.ErrScheduleNotFound
 	}

@@ -21,7 +21,7 @@ type Entry struct {
 type Outcome struct {
 	Results []event.Result // one for each command
 	Wake    state.WakeList
-	Leases  []event.LeaseView // the changes for the lessor
+	Leases  []event.LeaseView // the changes for the lessor, the loop on the leader that expires leases
 }
 
 // Apply applies an entry to the state. It must be called within [state.State.Change]. Without a lessor, the outcome has no
@@ -36,6 +36,8 @@ func Apply(s *state.State, e Entry, lessor bool) Outcome {
 // applyEntry applies the commands of the entry. At the end it updates the state hash, and the counts by which missing
 // data is detected.
 func applyEntry(tx *transaction, e Entry) []event.Result {
+	// mt has the clocks and counts of the whole state. Now is the log's time, which never goes back. Uptime counts only the
+	// time during which the cluster had a leader.
 	mt := &tx.changes.Meta
 	mt.Index, mt.Term = e.Index, e.Term
 	if !beginsTerm(e.Entry) {
@@ -43,9 +45,12 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 	}
 	mt.Now = max(mt.Now, e.Time)
 	tx.now = mt.Now
+	// The new state hash covers the previous one, this entry's index and time, and what each rule adds to tx.effects.
 	tx.effects.Reset()
 	tx.effect(mt.StateHash, e.Index, uint64(mt.Now))
 	results := make([]event.Result, len(e.Commands))
+	// A new run's internal id contains the position of its command. If a command creates further runs, these take the
+	// positions after the last command.
 	tx.freePosition = len(e.Commands)
 	for i, c := range e.Commands {
 		r, err := applyCommand(tx, i, c)
@@ -56,17 +61,19 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, e.Index, e.Term, err))
 		}
 		r.Index = e.Index
+		// A run's own state does not show a pause of its agent or a full concurrency limit. Add these reasons to wait to the result.
 		state.ShowPause(tx.state, r.Run)
 		tx.state.OpenRuns.ShowLimit(r.Run)
 		tx.state.OpenRuns.ShowConcurrency(r.Run, tx.state.Agents.Load())
 		if r.Refusal != nil {
 			tx.effects.WriteString(r.Refusal.Code())
 			if errors.Is(r.Refusal, event.ErrRunDeleted) {
-				tx.state.Deletions.Add(1) // the entry can have events of that run
+				tx.state.Deletions.Add(1) // the refused command can have brought events of that run to disk, so they must be erased
 			}
 		}
 		results[i] = r
 	}
+	// The entry has added to the change feed, so the feed's new head goes into the state hash.
 	if tx.wake.Changes {
 		tx.effect(uint64(mt.Changes.First), uint64(mt.Changes.Tail), mt.Changes.Chain)
 	}

@@ -28,6 +28,7 @@ func setAgent(tx *transaction, c *event.SetAgent) (event.Result, error) {
 		return refuse(&event.TooLarge{What: "agents with settings", Limit: event.MaxAgents}), nil
 	}
 	storeAgents(tx, next)
+	// Runs become ready only if this change has ended the agent's pause.
 	if !was.Of(c.Agent).Paused || next.Of(c.Agent).Paused {
 		return event.Result{}, nil
 	}
@@ -41,7 +42,7 @@ func pauseAgents(tx *transaction, c *event.PauseAgents) (event.Result, error) {
 	if !was.Paused || c.Paused {
 		return event.Result{}, nil
 	}
-	tx.touch(state.WatchedSubscriptions) // their webhooks have waited
+	tx.touch(state.WatchedSubscriptions) // the webhooks of subscriptions were not delivered during the pause
 	return event.Result{}, announceResumed(tx, was)
 }
 
@@ -73,8 +74,9 @@ func announceResumed(tx *transaction, was *event.Agents) error {
 	return nil
 }
 
-// checkPause refuses to give a run of a paused agent to another holder. A run without events and holders is not refused,
-// because its first holder is its creator.
+// checkPause refuses to give a run of a paused agent to a holder. There are two exceptions. The present holder may acquire
+// its run again. And a run that never had a lease, and was not created for a claim ([stored.Head.Offered]), may get its
+// first holder, who is its creator.
 func checkPause(tx *transaction, r *stored.Run, holder event.HolderID) event.Refusal {
 	keeps := r.Lease == event.LeaseStateHeld && r.Holder == holder
 	if keeps || r.Epoch == 0 && !r.Offered() || !paused(tx, r) {
@@ -85,7 +87,8 @@ func checkPause(tx *transaction, r *stored.Run, holder event.HolderID) event.Ref
 
 func paused(tx *transaction, r *stored.Run) bool { return tx.state.Agents.Load().Of(r.Agent()).Paused }
 
-// keepsWaiting reports whether a pause or keepWaiting protects a run without a host from ending as lost.
+// keepsWaiting reports whether a run without a host must not end as lost. A pause protects all runs of its agent. keepWaiting,
+// of the agent or of the run itself, protects only the runs that a claim can get.
 func keepsWaiting(tx *transaction, r *stored.Run) bool {
 	s := tx.state.Agents.Load().Of(r.Agent())
 	return s.Paused || r.Offered() && (s.KeepWaiting || r.Dispatch.OrZero().KeepWaiting)

@@ -13,6 +13,10 @@ import (
 //
 // Each call has its own thread, whose id follows from the caller's thread and from the key of a step. So a run that continues
 // a step of an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
+//
+// This file checks and records a new call, passes it on to the run that continues it, cancels children, and wakes callers.
+// A run's dispatch is its state in the scheduler. There, DeferOn is set for a deferred child, which starts only after its
+// caller has ended. Asks is true for a child with a pending interrupt.
 
 // checkCall checks that the caller may create another child. It returns the caller, or nil if the new run is not a child.
 func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
@@ -35,9 +39,12 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 		return nil
 	}
 	caller = writableRun(tx, caller)
+	// Claims get the caller only after its newest child: see [stored.Head.ClaimOrder].
 	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
 	tx.reportLease(caller, false)
+	// The child of a cancelled caller must be cancelled, too. From LevelEndings on, reconcileCalls does that at the end of the
+	// command, because callChanged has queued the thread. Older clusters do it here.
 	if callChanged(tx, child.Thread); !caller.CancelRequested || tx.level >= event.LevelEndings {
 		return nil
 	}
@@ -67,14 +74,15 @@ func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID
 	return nil
 }
 
-// continueCallAfterReplace lets a run continue a call if it replaces a pending interrupt of the child. For example, a user
-// writes into the child's thread, and the agent replies and raises the interrupt again. Another agent must not decide the
-// call. replaced can be nil.
+// continueCallAfterReplace lets r continue a call if r raises an interrupt that replaces a pending one of the child. For
+// example, a user writes into the child's thread, and the agent replies and raises the interrupt again. replaced can be nil.
 func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
 	if tx.level < event.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
 		return nil
 	}
 	interrupted, err := tx.state.RunOf(replaced.AskedBy)
+	// The interrupted run must be a child that is older than r. It must also have r's agent, because another agent must not
+	// decide the call's result.
 	if err != nil || !interrupted.Asks() || interrupted.Agent() != r.Agent() || interrupted.Ordinal > r.Ordinal {
 		return err
 	}
@@ -139,17 +147,21 @@ func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 }
 
 // wakeCallers is called after the run r has ended or was deleted. If that ends a call, it wakes the runs in the caller's thread that
-// wait for calls.
+// wait for calls. No run waits for a deferred child.
 func wakeCallers(tx *transaction, r *stored.Run) error {
-	// Another run in a child's thread can replace the child's interrupt. That can end the call without a run.
+	// other says that r is no child itself. In the thread of a child, r still matters: it can have replaced the child's
+	// interrupt, and that can end the call without a run that decides it.
 	other := r.Caller() == ""
 	if other && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
 		return nil
 	}
+	// by is the run that decides the call's result, or nil.
 	by, ended, err := state.FindCall(tx.state, r.Thread)
+	// The call may have nothing left that could end it. endAbandoned checks this at the end of the command.
 	if !ended {
 		tx.shrunkCalls = append(tx.shrunkCalls, r.Thread)
 	}
+	// If r is no child and another run decides the call, the end of that run wakes the callers.
 	if !ended || err != nil || other && by != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 // to the host. This file also announces in the change feed when a run becomes ready.
 //
 // A run's dispatch is what the cluster stores to decide which host gets the run, and when. In stored names, "Place" means a
-// concurrency slot. "The active overlay's copy" of a run is the writable copy from [writableRun].
+// concurrency slot. "The active overlay's copy" of a run is the writable copy from [writableRun]. Two things limit concurrency:
+// a run's own limit, which it shares with the runs that have the same key, and the concurrency of its agent.
 
 // claimRuns gives the runs that the leader has picked to a holder.
 func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
@@ -46,6 +47,7 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 		if err != nil {
 			return event.Result{}, err
 		}
+		// The internal id (SID) names the entry and the position of the command that has created the run.
 		if refusal == nil && r.SID == stored.NewStreamID(tx.index, created.Position) {
 			claim.Picks = append(claim.Picks, event.Pick{Run: created.Run})
 		}
@@ -55,8 +57,10 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
-	// again: the same claim has got this run before, and is being retried.
+	// again says that this claim is a retry, and has got the run at its first attempt: the lease, held or expired, has the
+	// claim's holder and idempotency key. The claim then gets the same epoch.
 	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
+	// changed says that the leader's pick is outdated: since then, the run has got a host, has ended, or was cancelled.
 	changed := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
 	if !again && (changed || paused(tx, r) || checkReady(tx, r, c.Agent) != nil || checkConcurrency(tx, r) != nil) {
 		return nil, nil
@@ -68,7 +72,9 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 		return r, nil
 	}
 	if r.Lease == event.LeaseStateLapsed {
-		// The lease has expired, so the previous host counts as dead. A run fails once it is blamed for too many deaths of hosts.
+		// The lease has expired, so the previous host counts as dead. The run may have crashed it. p.Company is the number of
+		// runs on that host that are equally suspect. If the run was alone, the death counts against it as a "strike". After
+		// too many strikes the run fails, and the claim does not get it.
 		d := r.Dispatch.OrZero()
 		d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
 		if tx.level >= event.LevelEndings {
@@ -114,11 +120,14 @@ func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
 // if it had yielded its slot under the previous host.
 func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	switch d, open := r.Dispatch, &tx.state.OpenRuns; {
+	// The run has no slot now, so its limit must have a free one.
 	case !d.PlacedWith(r.Lease):
 		return !open.Reached(r.Thread, d.Limit)
-	case d.PlaceWith(r.Lease) != event.PlaceTaken && tx.level >= event.LevelEndings: // a steal
+	// A host steals the run from a holder that has yielded the slot, or waits to get it back.
+	case d.PlaceWith(r.Lease) != event.PlaceTaken && tx.level >= event.LevelEndings:
 		return open.PlaceAfterYield(r) == event.PlaceTaken
 	}
+	// The new host gets the slot of the previous one.
 	return true
 }
 
@@ -130,13 +139,16 @@ func leaveSlot(tx *transaction, r *stored.Run) error {
 		return nil
 	}
 	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
+	// PlaceWanted means that the run was waiting to get its slot back. The next free slot was reserved for it, and can now
+	// go to another run.
 	if tx.state.OpenRuns.Change(r); was != event.PlaceWanted {
 		return nil
 	}
 	return passSlotOn(tx, r)
 }
 
-// checkWaiting refuses to work on a run that waits for its thread, a time, a message or a call.
+// checkWaiting refuses to work on a run that waits for its thread, a time, a message or a call. [event.Dispatch.Deferred]
+// reports all these waits.
 func checkWaiting(r *stored.Run) event.Refusal {
 	if !r.Dispatch.Deferred() {
 		return nil
@@ -147,6 +159,7 @@ func checkWaiting(r *stored.Run) event.Refusal {
 // startRun ends the wait of a run whose time has come.
 func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
+	// The verdict is outdated if the run is gone or has ended, waits for no time (Until is 0), or waits for a later time.
 	if refusal != nil || err != nil || r.Ended() || r.Dispatch.OrZero().Await.Until == 0 || r.Dispatch.Await.Until > tx.now {
 		return refuse(event.ErrStaleVerdict), err
 	}
@@ -165,7 +178,7 @@ func advanceDispatch(tx *transaction, r *stored.Run, d event.Dispatch) {
 	}
 }
 
-// announceReady tells the readers of changes that a run has become ready. Hosts of versions without claims follow only the
+// announceReady reports in the change feed that a run has become ready. Hosts that are older than claims follow only the
 // change "released", and know no names of agents. So a run without an agent gets that change, too.
 func announceReady(tx *transaction, r *stored.Run) {
 	tx.announce(event.ChangeReady, r)
@@ -177,9 +190,11 @@ func announceReady(tx *transaction, r *stored.Run) {
 // passSlotOn is called after a run has ended, was released, or has yielded its slot. If the run had a concurrency limit, a slot is
 // free now. Any run that waits for this limit could take it. Only one of them is announced as ready, because there can be very many.
 func passSlotOn(tx *transaction, r *stored.Run) error {
+	// A run frees no slot if it has ended while it still waited, was queued, or was skipped.
 	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
 		return nil
 	}
+	// If the free slots go to the oldest waiting runs, fits is the run that gets the last of them.
 	fits := tx.state.OpenRuns.LastFitting(r.Dispatch.Limit.In(r.Thread))
 	if fits == nil || fits.SID == r.SID {
 		return nil
@@ -195,10 +210,15 @@ func passSlotOn(tx *transaction, r *stored.Run) error {
 // active overlay's copy.
 func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) {
 	switch d := r.Dispatch; {
+	// A host has acquired the empty run after its creation, and now writes the first event. No claim may get such a run.
 	case first == 0 && r.Epoch > 0 && r.CreateEpoch == 0 && tx.level >= event.LevelClaims:
 		markHosted(tx, r)
+	// The run had only its RUN_STARTED, so claims could get it. Now a writer without a lease continues it. The lessor, which
+	// assigns runs on the leader, must stop offering it.
 	case first == 1 && !concernsLessor(r):
 		tx.notifyLessor(r, false) // the run was offered until now
+	// The run was taken over after its host died. Progress clears the suspicion that the run crashes its hosts. The events
+	// also show whether the agent uses steps, which decides what counts as progress.
 	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
 		if after := afterEvents(tx, d, events); after != *d {
 			r.SetDispatch(after)

@@ -33,6 +33,7 @@ func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
 func startDeferred(tx *transaction, r *stored.Run) error {
 	started := 0
 	for _, o := range tx.state.OpenRuns.Called(r.ID) {
+		// Await.Caller is set for a deferred child that still waits for this end. Skip all other children.
 		if !o.Await().Caller {
 			continue
 		}
@@ -42,6 +43,7 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 		}
 		child = writableRun(tx, child)
 		d := *child.Dispatch
+		// The child runs if the caller's status is one that it was deferred on. The timeout of its call begins now.
 		if d.CallerStatus = r.Status; d.DeferOn.Has(r.Status) {
 			d.Await, d.CallTimeout = event.Await{}, d.CallTimeout.Begun(tx.now)
 			advanceDispatch(tx, child, d)
@@ -50,6 +52,7 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 			return err
 		}
 	}
+	// Children that start after a failure or a cancel count as cleanups. Once a host has got one, a retry needs force.
 	if started > 0 && r.Status != event.StatusCompleted && r.Status != event.StatusWaiting {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Cleanups = started })
 		runChanged(tx, r)
@@ -57,7 +60,8 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// skipDeferred ends a deferred child that no host has seen, with d as its dispatch.
+// skipDeferred ends a deferred child that no host has seen as cancelled, with d as its dispatch. math.MaxUint64 sets no limit
+// on the size of the closing events.
 func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
 	child = writableRun(tx, child)
 	d.Turn, d.CallTimeout.At = event.TurnSkipped, 0
@@ -73,6 +77,7 @@ func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (even
 		return &event.NotRetryable{Reason: event.RetryCleanedUp}, nil
 	}
 	for i := range c.Deferred {
+		// Only "not found" means that the id is free. The id of a deleted run stays in use.
 		if _, refusal, err := existingRun(tx, c.Deferred[i].Run); err != nil || refusal == nil || refusal.Code() != event.CodeRunNotFound {
 			return event.ErrRunExists.(event.Refusal), err
 		}
@@ -105,6 +110,7 @@ func deferAgain(tx *transaction, retry, failed *stored.Run, copies []event.Defer
 		if _, err := startNewRun(tx, tx.freePosition, &child, retry, nil); err != nil {
 			return err
 		}
+		// The run's internal id contains this position, so the next copy needs another one.
 		tx.freePosition++
 	}
 	return nil

@@ -18,10 +18,13 @@ func giveBack(tx *transaction, c *event.GiveBack) (event.Result, error) {
 		return event.Result{Refusal: refusal}, err
 	case r.Lease == event.LeaseStateReleased: // the command is repeated
 		return event.Result{Run: r.View()}, nil
+	// The run was not created for a claim, so no other host would get it.
 	case !r.Offered():
 		return refuse(&event.InvalidEvent{Reason: "no claim gets this run, so its host must end it"}), nil
 	}
 	r = writableRun(tx, r)
+	// Record the host's process, so that its claims do not get the run again. If hosts have given the run back for ten
+	// minutes in a row, it fails. A cancelled run is released instead, and ends as cancelled.
 	r.ChangeDispatch(func(d *event.Dispatch) { d.GivenBack = d.GivenBack.After(c, tx.now) })
 	if r.Dispatch.GivenBack.TooLong(tx.now) && !r.CancelRequested {
 		return endDiverged(tx, r)
@@ -38,6 +41,8 @@ func failGivenBack(tx *transaction, c *event.FailGivenBack) (event.Result, error
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
+	// The leader has found no host that is left to try. That counts only if the run waits for nothing but a host, some host
+	// has given it back (By), and its closing events fit into the size that the verdict allows.
 	ready := r.Waits() && !r.Dispatch.Deferred() && !r.CancelRequested && !paused(tx, r)
 	if !ready || r.Dispatch.OrZero().GivenBack.By == "" || r.ClosingBytes(event.StatusFailed, tx.level) > c.MaxBytes {
 		return refuse(event.ErrStaleVerdict), nil

@@ -31,6 +31,8 @@ func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*
 		if !ok || tx.level < event.LevelClaims {
 			continue
 		}
+		// n is the position in the thread of the run that this event takes. It must be the oldest run of the inbox that the
+		// earlier events of this append have not taken.
 		inbox := tx.state.OpenRuns.Inbox(r.SID, tx.now)
 		if len(inbox) <= len(taken) || inbox[len(taken)].Ordinal != n {
 			return nil, &event.InvalidEvent{Index: i, Reason: "the inbox has changed, so it must be read again"}, nil
@@ -44,7 +46,8 @@ func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*
 	return taken, nil, nil
 }
 
-// endTaken ends the runs whose messages r takes.
+// endTaken ends the queued runs whose messages r takes. They complete without a host. Each is marked as skipped, and records r
+// as its taker. NewestAsker is needed only while a run is queued, so it is cleared.
 func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
 	for _, queued := range taken {
 		queued = writableRun(tx, queued)
@@ -68,9 +71,12 @@ func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.A
 		return await
 	}
 	switch opens, ok := tx.state.OpenRuns.InboxOpens(sid); {
+	// No queued run will enter the inbox.
 	case !ok:
+	// A message is there, so nothing is left to wait for.
 	case opens <= tx.now:
 		return event.Await{}
+	// A message will be there before the present deadline, or the wait has no deadline.
 	case await.Until == 0 || opens < await.Until:
 		await.Until = opens
 	}

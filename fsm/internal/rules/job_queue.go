@@ -15,6 +15,8 @@ import (
 //
 // In stored names, an "answer" is a decision on an interrupt, and the "asker" (AskedBy) is the run that raised the interrupt. The
 // option Interrupt of a new run is unrelated: it cancels the older runs of the thread.
+//
+// This file also gives a new run its dispatch, which is its state in the scheduler, with what it inherits from the run that it resumes.
 
 // checkQueue refuses a run for which the queue of its thread has no room.
 func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
@@ -27,6 +29,7 @@ func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
 // planRun decides which hosts can get a new run, and what it waits for. The run must not be in the state yet. checkEvents has
 // accepted its first events.
 func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.Event) error {
+	// A dispatch is for a run that a claim will get: it has no holder, and only its RUN_STARTED.
 	if c.Holder != "" || len(events) != 1 {
 		return nil
 	}
@@ -41,6 +44,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 		}
 		d.Turn = event.TurnQueued
 		// Record the newest run with an interrupt that is already pending. [dismissInterrupts] later cancels the newer interrupts.
+		// AskedBy is the internal id of a run, and such ids sort in order of creation.
 		for _, i := range pending {
 			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !resumes(&events[0], i.ID) {
 				d.NewestAsker = i.AskedBy
@@ -65,7 +69,8 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 	}
 	pending, err := pendingInterrupts(tx, thread)
 	interrupt := pending[stored.FingerprintOf(refs.Answers[0].InterruptID)]
-	if interrupt == nil || err != nil { // see repeatsDecision: a retry inherits from the failed run
+	// The interrupt is not pending if a retry repeats a decision: see [repeatsDecision]. A retry inherits from the failed run.
+	if interrupt == nil || err != nil {
 		return err
 	}
 	interrupted, err := tx.state.RunOf(interrupt.AskedBy)
@@ -115,8 +120,12 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 }
 
 // passTurnOn is called after a run of the thread has ended. It gives the oldest open run its turn, if that run is queued.
+//
+// A retry of a failed run goes before the messages that were queued behind the failed run, although it is newer. So the oldest
+// open run can have had its turn, and wait again, for the end of that retry (Await.Retry). Such a run continues here, too.
 func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	open := tx.state.OpenRuns.InThread(thread)
+	// Nothing is to do if the oldest run is not queued, and either waits for no retry, or its retry is still open.
 	if len(open) == 0 || !open[0].Queued() && (!open[0].Await().Retry || passedByRetry(tx, open)) {
 		return nil
 	}
@@ -124,7 +133,7 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	if err != nil {
 		return err
 	}
-	tx.changes.Relabel(r) // it can get the agent of an interrupt
+	tx.changes.Relabel(r) // the index finds runs by their agent, and dismissInterrupts can change r's agent
 	d := *r.Dispatch
 	if err := dismissInterrupts(tx, r, &d); err != nil {
 		return err
@@ -163,6 +172,7 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error 
 		if err != nil {
 			return err
 		}
+		// The interrupt is new to r if its run is newer than newestSeen, or is an older run that ended after r was created.
 		if bytes.Compare(i.AskedBy[:], newestSeen[:]) > 0 || interrupted.EndedAt > r.StartedAt {
 			i.Status, i.Answerer = event.InterruptCancelled, r.ID
 			setInterrupt(tx, t, r.Thread, all, i)

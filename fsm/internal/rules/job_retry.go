@@ -30,27 +30,35 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	switch {
 	case err != nil:
 		return event.Result{}, err
+	// A later turn of the conversation has begun.
 	case after.MovedOn:
 		return refuse(&event.NotRetryable{Reason: event.RetryMovedOn}), nil
 	case after.Retry != nil:
 		return event.Result{Run: after.Retry.View()}, nil
 	}
+	// Only "not found" means that the new id is free. The id of a deleted run stays in use.
 	if _, refusal, err := existingRun(tx, c.Run); err != nil || refusal == nil || refusal.Code() != event.CodeRunNotFound {
 		return refuse(event.ErrRunExists), err
 	}
+	// The retry gets the settings of the failed run.
 	d := failed.Dispatch.OrZero()
 	c.Agent, c.Limit, c.RetainMs, c.Metadata = d.Agent, d.Limit, failed.RetainMs, failed.Metadata
+	// TakeoverMs is how long a run may be without a host. A run that was created by its host can have none, or 0. But the retry
+	// begins without a host, so it needs time to get one.
 	if c.TakeoverMs = failed.TakeoverMs; stored.OrZero(c.TakeoverMs) == 0 {
-		c.TakeoverMs = new(int64(event.DefaultReleaseWindowMs)) // the failed run had its host from the start
+		c.TakeoverMs = new(int64(event.DefaultReleaseWindowMs))
 	}
 	if !failed.Strict {
 		c.Grammar = event.GrammarLenient
 	}
+	// If the retry of an earlier turn is still open, this one queues behind it.
 	c.Enqueue = after.Behind
 	result, err := createNewRun(tx, position, c, failed)
 	if !result.Created || err != nil {
 		return result, err
 	}
+	// after.Waiting is the oldest open message behind the failed run that no host has got. Unless it is still queued, it got
+	// its turn when that run failed. Now it must wait again, for the end of the retry.
 	if after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
 		r := writableRun(tx, after.Waiting)
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
@@ -92,17 +100,20 @@ func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
 // cancelled i in the meantime: see [dismissInterrupts]. That is allowed if no host has seen the message, or if the retry passes the
 // message's run. started is the retry's first event.
 func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
+	// by is the run of the message that has cancelled the interrupt.
 	by, gone, err := existingRun(tx, i.Answerer)
 	switch {
 	case gone != nil, err != nil, by.Thread != r.Thread:
 		return false, err
 	case state.IsUnclaimedMessage(by):
 		return true, nil
+	// A host has seen the message. So the decision must be in the retry's first event, and that event must list the message's
+	// run as passed.
 	case r.Tail > 0, !slices.Contains(event.PassedBy(started), by.ID):
 		return false, nil
 	}
 	// While the interrupt was cancelled, retention has not kept the runs with earlier decisions on it. Their tools may have run,
-	// so none of these runs may be deleted.
+	// and only their records show that. So the retry is allowed only if no run after the interrupted one is deleted.
 	next, err := tx.state.RunOf(i.AskedBy)
 	deleted := false
 	for next != nil && !deleted && err == nil {

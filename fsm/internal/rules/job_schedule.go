@@ -33,8 +33,10 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 	switch {
 	case size > event.MaxScheduleBytes:
 		return refuse(&event.TooLarge{What: "bytes in the schedules of a tenant", Limit: event.MaxScheduleBytes})
+	// The schedule is new or has other times. With Next at 0, the leader computes the first time after Since.
 	case old == nil || !s.SameTimes(&old.SchedulePlan):
 		s.Next, s.Since = 0, tx.clock().TimeOfDay()
+	// Nothing changes.
 	case s.Equal(&old.SchedulePlan) && s.Owner == old.Owner && s.Paused == old.Paused:
 		return event.Result{}
 	}
@@ -66,6 +68,8 @@ func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
 func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.Result, error) {
 	now := tx.clock().TimeOfDay()
 	old := tx.state.Schedules.Find(c.ID)
+	// The verdict is outdated if the schedule was deleted or changed since, all agents are paused, or the time has not come.
+	// c.Run is nil if the command only sets the next time.
 	if old == nil || old.Version != c.Version || tx.state.Agents.Load().Paused || c.Run != nil && c.Run.ScheduledAt > now {
 		return refuse(event.ErrStaleVerdict), nil
 	}
@@ -82,7 +86,7 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 		}
 		s.Skipped = 0
 	} else if c.Run != nil && tx.level >= event.LevelChanges {
-		s.Skipped++
+		s.Skipped++ // the number of times in a row that got no run
 	}
 	storeProgress(tx, s)
 	return event.Result{}, nil
@@ -92,15 +96,18 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 // open. A run that retries or resumes the last run counts, too.
 func skipsTime(tx *transaction, s *stored.Schedule, now event.Time) bool {
 	end := state.ScheduleExpiry(tx.state.AccessKeys, s)
+	// A scheduled run has a thread with its own id, in which its retries and resumes are, too.
 	return end != 0 && end <= now || len(tx.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
 }
 
+// ownerRevoked reports whether the access key that owns a schedule is gone. A root key is not revocable, and is not in the state.
 func ownerRevoked(tx *transaction, o event.ScheduleOwner) bool {
 	return o.Revocable && tx.state.AccessKeys.Find(o.Key) == nil
 }
 
 // revokeSchedules removes the schedules of keys that no longer exist.
 func revokeSchedules(tx *transaction) {
+	// Collect the schedules first, because none may be removed during an iteration with From.
 	for _, s := range slices.Backward(slices.Collect(tx.state.Schedules.From(""))) {
 		if ownerRevoked(tx, s.Owner) {
 			deleteSchedule(tx, s.ID)

@@ -12,7 +12,8 @@ import (
 // How a stop, which is a cancel or a timeout, reaches the descendants of a run.
 //
 // A run can "call" a child run. Each call has its own thread, so a thread id identifies the call. A "work" is a run together with the
-// runs that resume or retry it. In stored names, a run that "asks" has a pending interrupt.
+// runs that resume or retry it. In stored names, a run that "asks" has a pending interrupt, and AskedBy is the run that raised it.
+// DeferOn is set for a deferred child, which starts after its caller has ended. withinMs is how long a host has to follow a stop.
 //
 // From [event.LevelEndings] on, a stop reaches all descendants, except deferred children and their descendants. [stopCalls] goes down
 // the tree to the live children, which are open or have a pending interrupt. A child can also become live after the stop: a run
@@ -37,6 +38,7 @@ func stopCalls(tx *transaction, thread event.ThreadID, work event.RunID, why eve
 		if err := eachLive(tx, live, func(r *stored.Run) error { return stopRun(tx, r, why, withinMs) }); err != nil {
 			return err
 		}
+		// A call belongs to the stopped work as a whole, so all calls from its thread are stopped, whatever their work is.
 		return stopCalls(tx, call, "", why, withinMs)
 	})
 }
@@ -110,6 +112,7 @@ func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work eve
 			return err == nil && (work == "" || caller.Work() == work), err
 		}
 	}
+	// The first child has the id of the call's thread. Its name stays after a deletion, and shows when the call was made.
 	made, err := tx.state.FindName(event.RunID(call))
 	switch {
 	case errors.Is(err, event.ErrRunNotFound): // the thread only looks like that of a call
@@ -158,6 +161,7 @@ func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
 	r = writableRun(tx, r)
 	r.ChangeDispatch(change)
 	if r.Ended() {
+		// An ended child is tracked in memory only while it has a pending interrupt. 32 estimates the bytes for the next flush.
 		tx.changes.Mark(r.SID, stored.ChangeAsks, 32)
 		tx.state.OpenRuns.ChangeAsker(r)
 	} else {
@@ -195,6 +199,7 @@ func reconcileCalls(tx *transaction) error {
 		}
 		tx.shrunkCalls = append(tx.shrunkCalls, call)
 	}
+	// Then check the calls that can have lost their last open run or pending interrupt.
 	shrunk := tx.shrunkCalls
 	tx.shrunkCalls = nil
 	for _, call := range slices.Compact(shrunk) {
@@ -202,23 +207,27 @@ func reconcileCalls(tx *transaction) error {
 			return err
 		}
 	}
+	// Ending these calls can have changed further ones.
 	if len(tx.calls)+len(tx.shrunkCalls) > 0 {
 		return reconcileCalls(tx)
 	}
 	return nil
 }
 
-// markInterrupted sets [event.Ending.Asks] and [event.Ending.ExpiresAt] in a call's thread.
+// markInterrupted brings the children in a call's thread in line with the thread's interrupts. For each child, it records
+// whether it has a pending interrupt ([event.Ending.Asks]), and when the first of them expires ([event.Ending.ExpiresAt]).
 func markInterrupted(tx *transaction, call event.ThreadID) error {
 	pending, err := pendingInterrupts(tx, call)
 	if err != nil {
 		return err
 	}
+	// Begin with the children that were marked until now, because they can have lost their interrupts.
 	interruptedRuns := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
 	expiries := make(map[stored.StreamID]event.Time)
 	for _, id := range stored.SortedKeys(pending) {
 		i := pending[id]
 		interruptedRuns = append(interruptedRuns, i.AskedBy)
+		// Keep the earliest expiry of each run. 0 means never, and also gets an entry, because the entry marks the run as interrupted.
 		if first, at := expiries[i.AskedBy], expiryOf(tx, i); first == 0 || at != 0 && at < first {
 			expiries[i.AskedBy] = at
 		}
@@ -230,6 +239,7 @@ func markInterrupted(tx *transaction, call event.ThreadID) error {
 		}
 		d := r.Dispatch.OrZero()
 		expiresAt, isInterrupted := expiries[sid]
+		// Only children are marked. A child that an expiry has stopped still has pending interrupts, but must stay unmarked.
 		if d.Caller != "" && d.Stop != event.StopExpiry && (d.Asks != isInterrupted || d.ExpiresAt != expiresAt) {
 			changeChild(tx, r, func(d *event.Dispatch) { d.Asks, d.ExpiresAt = isInterrupted, expiresAt })
 		}
@@ -242,11 +252,13 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 	if r.Ended() && r.Dispatch.Stop != event.StopNone { // an interrupt has opened again
 		return r.Dispatch.Stop, nil
 	}
+	// Go up from caller to caller. A stop does not pass through a deferred child.
 	for child := r; child.Caller() != "" && child.Dispatch.DeferOn == 0; {
 		caller, err := state.FindCaller(tx.state, child)
 		if err != nil {
 			return event.StopNone, err
 		}
+		// The caller is deleted, so the way up ends here.
 		if caller == nil {
 			if why, err := stopOfResumingRun(tx, r); why != event.StopNone || err != nil {
 				return why, err
@@ -284,11 +296,15 @@ func stopOfResumingRun(tx *transaction, interrupted *stored.Run) (why event.Stop
 func stopOfWork(tx *transaction, caller, child *stored.Run) (_ event.Stop, err error) {
 	for r := caller; r != nil && err == nil && r.Work() == caller.Work(); r, _, err = state.FindNext(tx.state, r) {
 		switch d := r.Dispatch.OrZero(); {
+		// The timeout reaches the child if r is still open, or if the child began before r's last change, such as its end.
 		case d.Stop == event.StopTimeout && (!r.Ended() || child.StartedAt < r.UpdatedAt):
 			return event.StopTimeout, nil
+		// The child began after r had timed out, so this timeout does not concern it. Check the next run of the work.
 		case d.Stop == event.StopTimeout:
+		// r was cancelled, by itself or from above.
 		case d.Stop == event.StopCaller, r.CancelRequested, r.Status == event.StatusCancelled:
 			return event.StopCaller, nil
+		// The work goes on, or has completed. In the remaining cases, r has failed or was interrupted, and the next run decides.
 		case !r.Ended(), r.Status == event.StatusCompleted:
 			return event.StopNone, nil
 		}
@@ -305,6 +321,7 @@ func markOlderInterrupted(tx *transaction) error {
 			raisedBy[key] = i.AskedBy
 		}
 	}
+	// Read all interrupts from disk, and then apply the changes that are only in memory, the older overlay first.
 	if err := stored.ScanAllInterrupts(tx.state.Latest.Txn, record); err != nil {
 		return err
 	}

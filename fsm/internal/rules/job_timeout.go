@@ -21,7 +21,8 @@ func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retrie
 		d.Timeout, d.CallTimeout = event.Timeout{Ms: from.Timeout.Ms}, from.CallTimeout.Begun(tx.now)
 	case c.Caller == "":
 		d.Timeout.Ms = c.TimeoutMs
-	case c.DeferOn != 0: // it begins when the caller has ended
+	// A deferred child starts after its caller has ended, and its time begins only then.
+	case c.DeferOn != 0:
 		d.CallTimeout.Ms = c.TimeoutMs
 	default:
 		d.CallTimeout = event.Timeout{Ms: c.TimeoutMs}.Begun(tx.now)
@@ -43,7 +44,9 @@ func timeOut(tx *transaction, c *event.TimeOut) (event.Result, error) {
 	if refusal != nil || err != nil || overdue(tx, r) == event.StopNone {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	if r.Ended() { // reconcileCalls converts the expiry of its interrupts again, because the clock can have been corrected
+	// An ended run has a deadline only as a child that waits for a decision. reconcileCalls stops it at the end of this command.
+	// It first computes the expiry of the interrupts again, because the clock can have been corrected.
+	if r.Ended() {
 		callChanged(tx, r.Thread)
 		return event.Result{}, nil
 	}
@@ -61,6 +64,7 @@ func overdue(tx *transaction, r *stored.Run) event.Stop {
 // checkLateEnd refuses a host's terminal event for a run that has timed out. Such a host has mistaken the timeout for a cancel, or has
 // not noticed it. Either way it has stopped working, so the cluster ends the run as failed now.
 func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refusal, error) {
+	// walk has the run's progress after the host's events. It is nil if there are none.
 	if !r.Dispatch.TimedOut() || walk == nil || !walk.Ended() {
 		return nil, nil
 	}

@@ -18,6 +18,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 		return event.Result{Refusal: refusal}, err
 	case r.Lease == event.LeaseStateReleased: // the command is repeated
 		return event.Result{Run: r.View()}, nil
+	// The run was not created for a claim, so no host would get it after the wait.
 	case !r.Offered():
 		return refuse(&event.InvalidEvent{Reason: "no claim gets this run, so its host must keep it"}), nil
 	}
@@ -26,6 +27,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 	if err != nil {
 		return event.Result{}, err
 	}
+	// Readers learn of the wait from a CUSTOM event, which the cluster appends.
 	events := []event.Event{event.WaitingEvent(await.Wait())}
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal != nil || err != nil {
@@ -37,6 +39,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 		return event.Result{}, err
 	}
 	r.UpdatedAt = tx.now
+	// If the wait is already over, the run is released for the next host. A cancelled run must not wait either.
 	if over || r.CancelRequested {
 		err = releaseRun(tx, r, nil)
 	} else {
@@ -44,6 +47,7 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 		err = leaveHost(tx, r, nil, event.ChangeSleeping)
 	}
 	leaseChanged(tx, r, false)
+	// The cancelled run has no host now, so it ends at once. If it has too much to close, the leader ends it later.
 	if r.CancelRequested && err == nil {
 		_, err = endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce)
 	}
@@ -66,6 +70,7 @@ func heldRun(tx *transaction, id event.RunID, epoch event.Epoch) (*stored.Run, e
 
 // isWaitOver reports whether something has happened already that would end a wait.
 func isWaitOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error) {
+	// The time has come, or the command names nothing to wait for.
 	if c.Until != 0 && c.Until <= tx.now || c.Until == 0 && !c.Message && len(c.Calls) == 0 {
 		return true, nil
 	}
@@ -87,8 +92,8 @@ func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
 	advanceDispatch(tx, writableRun(tx, r), d)
 }
 
-// wakeInThread updates the wait of each open run in a thread. left returns what a run still waits for. It also notifies the hosts that
-// wait in this thread without having released their runs.
+// wakeInThread updates the wait of each open run in a thread. The function left returns what a run still waits for.
+// wakeInThread also notifies the hosts that wait in this thread without having released their runs.
 func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) event.Await) error {
 	open := tx.state.OpenRuns.InThread(thread)
 	if len(open) == 0 {
@@ -116,6 +121,7 @@ func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	// Nothing changes if the run has no limit, its lease is released, or it takes back a slot that it already has.
 	if !r.Dispatch.Limited() || !r.Lease.Placed() || !c.Yield && r.Dispatch.Place == event.PlaceTaken {
 		return event.Result{Run: r.View()}, nil
 	}
@@ -125,12 +131,14 @@ func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
 	}
 	r = writableRun(tx, r)
 	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = slot })
+	// The command shows that the host is alive, so an expired lease is live again.
 	reviveRun(tx, r)
 	leaseChanged(tx, r, true)
 	v := r.View()
 	switch slot {
 	case event.PlaceYielded:
 		err = passSlotOn(tx, r)
+	// The limit is full. The run gets the next free slot, and the result tells its host to wait.
 	case event.PlaceWanted:
 		v.Wait = &event.Wait{For: event.WaitLimit}
 	}

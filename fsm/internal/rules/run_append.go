@@ -24,6 +24,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal := checkEpoch(r, b.Epoch); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
+	// A producer numbers its appends. p says whether this one is a retry, or skips a number. It is nil without a producer.
 	p, refusal, err := checkProducer(tx, &r.LogHead, b.Producer)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
@@ -43,8 +44,10 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal := p.checkGap(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
+	// walk is the state of the run's grammar after the events.
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
 	if refusal == nil && err == nil {
+		// A host must not end a run that has timed out. This check then ends the run as failed, and refuses the batch.
 		refusal, err = checkLateEnd(tx, r, walk)
 	}
 	if refusal != nil || err != nil {
@@ -67,12 +70,14 @@ func checkEpoch(r *stored.Run, epoch *event.Epoch) event.Refusal {
 	return nil
 }
 
-// writeBatch stores a batch that has passed all checks. r must be the active overlay's copy.
+// writeBatch stores a batch that has passed all checks. r must be the copy that [writableRun] returns.
 func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck, walk *event.Walk) (event.Result, error) {
 	first := r.Tail
 	for i := range b.Events {
 		e := &b.Events[i]
-		if frame := tx.frames[e]; frame != nil && !r.Framing.Records { // a run of records can store other bytes
+		// A large event arrives with a compressed form, its frame, which is stored as it is. That is not possible in a run that wraps
+		// each event in a numbered record, because the stored bytes then differ from the event.
+		if frame := tx.frames[e]; frame != nil && !r.Framing.Records {
 			tx.changes.AddFramedRecord(&r.LogHead, r.Epoch, tx.now, e.Raw, frame)
 		} else {
 			addBareEvent(tx, r, e.Raw)
@@ -87,6 +92,7 @@ func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck
 			return event.Result{}, err
 		}
 	}
+	// An append renews the lease, also an expired one. The rest wakes readers, and adds the append to the state hash.
 	reviveRun(tx, r)
 	tx.touchAppended(r, b.Events)
 	tx.reportLease(r, true)
@@ -105,6 +111,7 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if thread == "" {
 		thread = event.ThreadID(b.Run)
 	}
+	// The parent is optional, so its id is checked only if there is one.
 	parent := event.CheckID("parentRunId", string(started.ParentRunID))
 	if started.ParentRunID == "" {
 		parent = nil
@@ -114,6 +121,7 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 			return refuse(&event.InvalidEvent{Reason: err.Error()}), nil
 		}
 	}
+	// A run that does not exist has the epoch 0 and the tail 0.
 	if b.Epoch != nil && *b.Epoch > 0 {
 		return refuse(&event.Fenced{Epoch: *b.Epoch}), nil
 	}
@@ -133,6 +141,7 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	// If the batch has only RUN_STARTED, the run waits for a claim, and inherits the agent of a run that it resumes.
 	if err := planRun(tx, r, &event.CreateRun{}, b.Events); err != nil {
 		return event.Result{}, err
 	}

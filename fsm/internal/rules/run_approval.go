@@ -18,7 +18,9 @@ import (
 // lists of messages, such as snapshots. It adds an [event.Review] to the command, and Apply refuses the command if the thread has changed
 // since. The other check is for the open runs before the resuming run, because their events still become a part of its history.
 //
-// In stored names, an "answer" is a decision, and AskedBy is the run that raised an interrupt.
+// In stored names, an "answer" is a decision, and AskedBy is the run that raised an interrupt. Call is the id of the interrupt's tool
+// call, and ApprovedBy the run with the approval. An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers).
+// A run's Answers counts the interrupts that it has resumed.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
@@ -33,6 +35,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 			}
 		}
 	}
+	// The second check is needed only if an event can write a tool call, or raises or resumes an interrupt.
 	for n := range events {
 		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
 			return checkApprovalsBehind(tx, r, events)
@@ -58,6 +61,7 @@ func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error 
 		if !event.ListsMessages(&events[n]) {
 			continue
 		}
+		// A thread without interrupts has no reviews, so it needs no count.
 		if head, err := tx.state.FindThread(r.Thread); err != nil || head.Interrupts == 0 {
 			return err
 		}
@@ -88,6 +92,7 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 		return nil, err
 	}
 	refs, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
+	// The review is the version of the thread that the proposing node has checked. 0 means that there is none.
 	if refs.Review != 0 && refs.Review != t.Review(len(open)) {
 		return &event.StaleReview{}, nil
 	}
@@ -98,6 +103,7 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 	decisions := event.DecisionsOf(started.Raw)
 	for _, resume := range refs.Answers {
 		i := all[stored.FingerprintOf(resume.InterruptID)]
+		// A cancellation or a plain no lets no tool run.
 		if !decisions[i.ID].Permits {
 			continue
 		}
@@ -109,6 +115,8 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 			continue
 		}
 		for _, other := range open {
+			// Only older open runs matter, because their events become a part of r's history. A queued run has written no call, and a
+			// run with its own approval for this call may write it.
 			if !createdBefore(other.SID, r.SID) || other.Queued() || hasApproval(all, other.SID, i.Call) {
 				continue
 			}
@@ -123,8 +131,9 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 	return nil, nil
 }
 
-// checkApprovalsBehind refuses events of r that would replace a tool call or an interrupt that another open run has approved. Only
-// approvals in a run behind the thread's oldest open run are checked.
+// checkApprovalsBehind refuses events of r that would replace a tool call or an interrupt that another open run has approved. For
+// example, run B has the approval for call c1, and waits behind the open run A. Then A must not write another call c1, which B would
+// execute. Only approvals in a run behind the thread's oldest open run are checked.
 func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	open := tx.state.OpenRuns.InThread(r.Thread)
 	if len(open) < 2 {
@@ -144,6 +153,7 @@ func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) 
 	}
 	for _, id := range stored.SortedKeys(approved) {
 		i := approved[id]
+		// r comes before the approving run, and lists calls that were not compared with this approval.
 		if i.Call != "" && createdBefore(r.SID, i.ApprovedBy) && lacksReview(&t, events) {
 			return &event.StaleReview{}, nil
 		}
@@ -181,15 +191,17 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 	return approved
 }
 
-// displaces reports whether an event of r writes the call of an interrupt again, or raises another interrupt with its id. A
-// run that has resumed some interrupts may repeat the others.
+// displaces reports whether an event of r writes the call of the approved interrupt i again, or raises another interrupt with its id.
 func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) (bool, error) {
+	// A call matters only in a run before the approving one. Its id can also lack the suffix that a transcript has added.
 	if writesCall(tx, e) {
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
 		return false, nil
 	}
+	// r raises an interrupt with i's id. Without a tool call, this matters only if the approval names the interrupted run (Pinned).
+	// Even then, a run that has resumed some interrupts may repeat the others.
 	if i.Call == "" {
 		return i.Pinned && r.Answers == 0, nil
 	}
@@ -210,9 +222,11 @@ func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, 
 	if err != nil {
 		return false, err
 	}
+	// A run that has resumed nothing repeats no interrupt, so the call is its own, and r means another one.
 	if interrupted.Answers == 0 {
 		return true, nil
 	}
+	// Otherwise r means another call if it has written one with this id itself.
 	return hasCall(tx, r, i.Call)
 }
 
@@ -268,7 +282,8 @@ func hasWrittenSince(tx *transaction, r *stored.Run, other stored.StreamID) (boo
 	return last.Time > began.StartedAt, err
 }
 
-// carryOver copies to a new interrupt the approval and the history of the older interrupt with the same id.
+// carryOver copies to a new interrupt the approval of the older interrupt with the same id. FormerAsker becomes the newest of the
+// runs that have raised this id before.
 func carryOver(i, replaced *stored.Interrupt) {
 	i.ApprovedBy, i.Pinned, i.FormerAsker = replaced.ApprovedBy, replaced.Pinned, replaced.AskedBy
 	if createdBefore(replaced.AskedBy, replaced.FormerAsker) {

@@ -9,23 +9,34 @@ import (
 
 // These rules limit what a credential without the permission write can do with a new run. The gateway checks credentials,
 // but these checks need the state at the moment of the creation. So Apply makes them.
+//
+// c.Sender is the credential of the request, or nil in a cluster without access control. Writes says that it has write on
+// the thread. A child is a run that another run has called, and its thread has the child's id. The option c.Interrupt cancels
+// the older runs of a thread, and has nothing to do with the interrupts that wait for a decision.
 
 // checkCreator refuses a new run with which its creator would decide what only a host may decide. retried can be nil.
 func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
 	switch {
 	case tx.level < event.LevelEndings:
 		return nil, nil
+	// A credential without write retries a run that is no child. The retry gets that run's agent, and can be in a child's thread.
 	case retried != nil && retried.Caller() == "" && c.Sender != nil && !c.Sender.Writes:
 		return checkMessageToChild(tx, c, retried.Agent())
+	// Any other retry only repeats what was accepted for the failed run.
 	case c.Retry:
 		return nil, nil
+	// This is not about permissions. The gateway has derived the run's id by the rule of an older level, and the cluster was
+	// upgraded meanwhile. LeaseMs only carries the marker for that: see [event.UnscopedID].
 	case c.Holder == "" && c.LeaseMs == event.UnscopedID:
 		return &event.StaleVerdict{}, nil
+	// A host creates a child.
 	case c.Caller != "":
 		return checkNewThread(tx, c.Thread)
+	// There is no access control, the credential has write, or the run has no event yet.
 	case c.Sender == nil || c.Sender.Writes || c.Started == nil:
 		return nil, nil
 	}
+	// The first event resumes interrupts.
 	if d := c.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
 		return checkDecisionSender(tx, c, d.Answers)
 	}
@@ -62,11 +73,14 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 		if n == 0 {
 			agent, continuesCall = interrupted.Agent(), interrupted.Caller() != ""
 		}
+		// The decision only cancels the interrupt, and sends no data to any agent.
 		dismissed := resume.Cancelled && !event.AnswerHasPayload(c.Started.Raw, i.ID)
 		switch {
+		// The request chooses another agent than that of the first interrupt, or sends data that is meant for another agent.
 		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:
 			return needsWriter(c, i.ID, "agent"), nil
-		case c.TimeoutMs != 0 && interrupted.Dispatch.OrZero().Caller != "": // the time of a call is that of its caller
+		// The run would continue a child, whose timeout only its caller may set.
+		case c.TimeoutMs != 0 && interrupted.Dispatch.OrZero().Caller != "":
 			return needsWriter(c, i.ID, "timeoutMs"), nil
 		}
 	}
@@ -76,10 +90,10 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 	return checkMessageToChild(tx, c, agent) // another run in a child's thread can have raised the interrupt
 }
 
-// checkMessageToChild is for a new run in the thread of a child. It refuses a run with another agent than the child's, or
-// with its own timeout. The reason is that the new run can take over the call: a run that waits for the child does so if
-// the child raises an interrupt, and a retry of the child can make any run wait. Only writers may stop a deferred child.
-// agent is the one that the run has chosen or inherits.
+// checkMessageToChild is for a new run that may be in the thread of a child. Such a run can later take over the call. For
+// example, it is queued behind the child, and gets its turn when the child raises an interrupt. So it must have the child's
+// agent, and no timeout of its own. It also must not cancel a deferred child, which only writers may stop. agent is the one
+// that the run has chosen or inherits.
 func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentName) (event.Refusal, error) {
 	if !c.Interrupt && agent == "" && c.TimeoutMs == 0 {
 		return nil, nil
@@ -88,6 +102,7 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentN
 	case errors.Is(err, event.ErrRunNotFound), errors.Is(err, event.ErrRunDeleted):
 	case err != nil:
 		return nil, err
+	// A run has the thread's id, but it is no child in this thread.
 	case child.Thread != c.Thread || child.Dispatch.OrZero().Caller == "":
 	case c.Interrupt && child.Dispatch.DeferOn != 0:
 		return needsWriter(c, "", "onBusy"), nil
@@ -99,6 +114,7 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentN
 	return nil, nil
 }
 
+// needsWriter returns the refusal for a field of the request that only a credential with write may set.
 func needsWriter(c *event.CreateRun, interruptID, field string) event.Refusal {
 	return &event.AnswerForbidden{InterruptID: interruptID, Member: field, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
 }

@@ -7,9 +7,14 @@ import (
 
 // How events are added to a run: [checkEvents] checks them, [addBareEvent] adds them, and [concludeEvents] updates
 // everything that depends on them: open spans, used ids, interrupts and decisions, and the run's end.
+//
+// A span is something that an event has begun and no event has ended yet, such as a message or a tool call. A run stores
+// its events either bare, or each wrapped in a numbered record, as some clients of Durable Streams send them. "The active
+// overlay's copy" of a run is the copy that [writableRun] returns, which a command may change.
 
 // walkEvents checks the events against the run's grammar. The returned walk has the run's progress after the events.
 func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Walk, event.Refusal, error) {
+	// The callback cannot return an error. So it leaves a failed read here, which is checked after each event.
 	var damage error
 	w := event.NewWalk(r.Progress(), event.Rules{
 		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= event.LevelAgentStreams,
@@ -82,17 +87,19 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if err := countCallLists(tx, r, events); err != nil {
 		return err
 	}
-	if updateDispatchAfterEvents(tx, r, first, events); r.Tail > 1 { // a host without a lease has got it
+	// An event after RUN_STARTED shows that a host works on the run, also without a lease. So the run's timeout begins.
+	if updateDispatchAfterEvents(tx, r, first, events); r.Tail > 1 {
 		beginTimeout(tx, r)
 	}
 	return advanceRun(tx, r, walk)
 }
 
-// advanceRun updates the run to the progress of a walk.
+// advanceRun updates the run to the progress of a walk. If the walk has reached a terminal event, it ends the run.
 func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 	o := tx.changes
 	diffSpans(tx, r.SID, r.Open, w.Spans)
 	r.Started, r.Open, r.LastSeq = w.Started, w.Spans, w.LastSeq
+	// The events have used new ids. The head keeps their count and their XOR, by which a lost id is noticed.
 	if len(w.Added) > 0 {
 		ids, err := tx.state.UsedIDs(r)
 		if err != nil {
@@ -112,7 +119,9 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		r.EndedAt = tx.now
 		tx.state.OpenRuns.Remove(r)
 		tx.state.Cache.ForgetUsed(r.SID) // nothing can be added any more
+		// 192 estimates the bytes for the next flush.
 		o.Mark(r.SID, stored.ChangeEnded, 192)
+		// Own counts the ended runs with their own retention time.
 		if r.RetainMs != nil {
 			o.Meta.Retention.Own++
 		}
@@ -131,6 +140,7 @@ func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
 	}
 	i, j := 0, 0
 	for i < len(old) || j < len(now) {
+		// Merge the two lists: a span only in old was closed, a span only in now was opened, and one in both can have changed.
 		switch {
 		case j == len(now) || i < len(old) && old[i].Seq < now[j].Seq:
 			tx.changes.SetSpan(s, old[i].Seq, nil)
@@ -168,7 +178,8 @@ func handleRunEnd(tx *transaction, r *stored.Run) error {
 	if err := passSlotOn(tx, r); err != nil {
 		return err
 	}
-	if r.Status == event.StatusCancelled && !r.CancelRequested { // its host has cancelled it
+	// The host has ended the run as cancelled without a request. So no cancel has reached the children yet.
+	if r.Status == event.StatusCancelled && !r.CancelRequested {
 		if err := cancelChildren(tx, r, event.DefaultCancelWithinMs); err != nil {
 			return err
 		}
@@ -176,6 +187,7 @@ func handleRunEnd(tx *transaction, r *stored.Run) error {
 	if err := passTurnOn(tx, r.Thread); err != nil {
 		return err
 	}
+	// A run that has ended in the queue, or was skipped, decides no call. But its end can change the inbox of another run.
 	if r.Dispatch.Unheard() {
 		return queueChanged(tx, r.Thread)
 	}

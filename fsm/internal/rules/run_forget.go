@@ -7,7 +7,7 @@ import (
 )
 
 // A deleted run leaves a tombstone: its id, and its position in its thread. These rules remove tombstones after their
-// time.
+// time. In stored names, a "place" is such a position.
 
 // forgetRun frees the id of a deleted run.
 func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
@@ -30,6 +30,7 @@ func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, err
 	if err != nil {
 		return event.Result{}, err
 	}
+	// due is the number of positions at the beginning whose time is over. It is 0 if the leader's verdict is outdated.
 	due, _, err := tx.changes.Meta.DuePlaces(&head, event.MaxForgottenPlaces, func(n event.Ordinal) (stored.Placed, error) {
 		return tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n})
 	})
@@ -39,5 +40,6 @@ func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, err
 	stored.ForgetPlaces(tx.changes, thread, head, due)
 	tx.effects.Write(thread[:])
 	tx.effect(uint64(due), tx.changes.Meta.Forgetting.Cycle)
+	// The interrupts of deleted runs have left empty keys, which are removed now, too.
 	return event.Result{}, stored.ForgetInterrupts(tx.changes, thread, tx.state.Latest.Txn, tx.state.Overlays())
 }

@@ -7,8 +7,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How commands find, create, change and delete runs. A command changes only the active overlay's copy of a run: see
-// [writableRun].
+// How commands find, create, change and delete runs.
+//
+// The active overlay (tx.changes) holds the changes that are not on disk yet. Readers can share a run from any older layer, so
+// a command changes only the active overlay's copy: see [writableRun]. The overlay's Mark records which keys of the run the next
+// flush must write, with an estimate of their bytes. tx.effects is the state hash, which the nodes compare.
 
 // findRun returns the run with that id. The error is event.ErrRunNotFound if it is proved that there is none,
 // event.ErrRunDeleted, or damage.
@@ -60,7 +63,7 @@ func writableRun(tx *transaction, r *stored.Run) *stored.Run {
 	return &copied
 }
 
-// runChanged records a change of more than the run's tail.
+// runChanged must be called after a change of more than the run's tail. It updates the list of open runs, and the state hash.
 func runChanged(tx *transaction, r *stored.Run) {
 	tx.state.OpenRuns.Change(r)
 	tx.effects.Write(r.EncodeHead())
@@ -72,6 +75,7 @@ func setMetadata(tx *transaction, r *stored.Run, metadata []byte) {
 	if len(metadata) == 0 && len(r.Metadata) == 0 {
 		return
 	}
+	// The index of labels must learn the old metadata before it is replaced.
 	tx.changes.Relabel(r)
 	tx.changes.GrowByLabels(metadata)
 	r.Metadata = append([]byte(nil), metadata...)
@@ -80,11 +84,12 @@ func setMetadata(tx *transaction, r *stored.Run, metadata []byte) {
 	touchIndex(tx, r)
 }
 
-// touchIndex tells the readers of the index that a run was created, has ended, has other metadata or was deleted.
+// touchIndex tells the search index that a run was created, has ended, has other metadata or was deleted.
 func touchIndex(tx *transaction, r *stored.Run) { tx.state.TouchIndex(event.SID(r.SID)) }
 
 // retainRun changes how long a run is kept after its end. r must be the active overlay's copy.
 func retainRun(tx *transaction, r *stored.Run, ms *int64) {
+	// Own counts the ended runs with their own retention time. An open run is counted when it ends.
 	if r.Ended() {
 		rt := &tx.changes.Meta.Retention
 		if r.RetainMs != nil {
@@ -108,6 +113,7 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 		o.Meta.Retention.Own--
 	}
 	o.SetName(r.ID, stored.NameEntry{SID: r.SID, Deleted: true, Purged: purged})
+	// If streams were forked from the run, its records stay until the last fork is deleted.
 	forked := tx.state.Sources[r.SID] > 0
 	o.DropRun(r, forked)
 	o.Meta.Runs--
@@ -116,6 +122,7 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	tx.effects.WriteString("deleted")
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
+	// The run can be a child with a pending interrupt, and its deletion can end the call for which its caller waits.
 	tx.state.OpenRuns.ForgetAsker(r)
 	if purged {
 		tx.announce(event.ChangePurged, r)

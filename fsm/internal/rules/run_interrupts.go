@@ -10,6 +10,9 @@ import (
 
 // The rules that close interrupts for good, after a cancel or an edit. run_thread.go records interrupts and their
 // decisions.
+//
+// Normally an interrupt opens again if the run that resumed it does not succeed. In stored names, a "question" is an interrupt,
+// AskedBy is the run that raised it, and Answered the run that resumed it. Asks is true for a child run with a pending interrupt.
 
 // cancelWithQuestions cancels a run together with its pending interrupts. It starts no run, so no agent can mistake the
 // cancel for a decision.
@@ -21,6 +24,7 @@ func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.R
 	switch closed, err := closeForGood(tx, r); {
 	case err != nil:
 		return event.Result{}, err
+	// An open run gets an ordinary cancel. For an ended run without a pending interrupt, that cancel is refused.
 	case !r.Ended() || !closed:
 		return cancelRun(tx, (*event.CancelRun)(c))
 	case r.Asks(): // its caller must not wait for a decision that cannot come
@@ -28,10 +32,12 @@ func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.R
 			return event.Result{}, err
 		}
 	}
+	// The run had ended with interrupts, which are cancelled now. Its children can still be live, so stop them, too.
 	tx.touchRun(r)
 	if err := stopCalls(tx, r.Thread, r.Work(), event.StopCaller, c.WithinMs); err != nil {
 		return event.Result{}, err
 	}
+	// Read the run again, because the changes above can have made a new copy of it.
 	if r, err = tx.state.RunOf(r.SID); err != nil {
 		return event.Result{}, err
 	}
@@ -69,13 +75,14 @@ func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
 	return closed, nil
 }
 
-// replacesInterruptedRun reports whether r has cancelled an interrupt, and branches off before the interrupted run. Nobody
-// may approve what such an edit has replaced. The interrupt of a child must still open again, because its call can only go
-// on with it.
+// replacesInterruptedRun reports whether r is an edit: it has cancelled the interrupt i, and branches off before the interrupted
+// run. For example, a user rewrites the message that led to a tool call. Nobody may approve that call any more, so the interrupt
+// must not open again. The interrupt of a child still must, because its call can only go on with it.
 func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	switch {
 	case tx.level < event.LevelConversations, i.Status != event.InterruptCancelled:
 		return false, nil
+	// r begins no branch, or is a child.
 	case r.Parent == "", r.Dispatch.OrZero().Caller != "":
 		return false, nil
 	case r.Parent == r.ID: // its branch has no earlier run

@@ -11,6 +11,9 @@ import (
 
 // The rules for the lease of a run: how it is acquired, renewed and released, and how it expires. This file also has
 // cancels, and the end that the cluster writes when no host does.
+//
+// The lessor is the loop on the leader that watches the time of leases, and proposes verdicts. "Lapsed" means expired. A
+// request that is repeated has the same idempotency key (c.Key). "The active overlay's copy" of a run comes from [writableRun].
 
 // acquireLease gives a run's lease to the holder that requests it. A steal succeeds even if another holder's lease is
 // live.
@@ -19,6 +22,7 @@ func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) 
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	// A repeated request has raised the epoch itself, so its expected epoch no longer matches.
 	_, again := r.AcquiredBy(c.Key)
 	if c.IfEpoch != nil && *c.IfEpoch != r.Epoch && !again {
 		return refuse(&event.Fenced{Epoch: *c.IfEpoch, CurrentEpoch: r.Epoch}), nil
@@ -38,6 +42,7 @@ func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Re
 		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
 	case r.Lease == event.LeaseStateHeld && r.Holder != c.Holder && !c.Steal:
 		return refuse(&event.LeaseHeld{Holder: r.Holder}), nil
+	// The run is a retry, and the host is too old to know retries. It would run all steps again.
 	case r.RetryOf() != "" && !c.KnowsRetries:
 		return refuse(&event.NotReady{RetryOf: r.RetryOf(), Agent: r.Agent()}), nil
 	}
@@ -61,21 +66,25 @@ func repeatedResult(r *stored.Run, epoch event.Epoch) event.Result {
 
 // holdRun makes holder the run's holder, with the next epoch.
 func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int64, key event.IdempotencyKey) {
+	// Record the previous holder, and keep the last MaxEarlier ones. The list is copied, because older copies of the run share it.
 	if r.Epoch > 0 && tx.level >= event.LevelAccess {
 		keep := r.Earlier[max(0, len(r.Earlier)-stored.MaxEarlier+1):]
 		r.Earlier = append(append([]event.EpochHolder(nil), keep...), event.EpochHolder{Epoch: r.Epoch, Holder: r.Holder})
 	}
 	r.Epoch = nextEpoch(tx, r)
 	r.Holder, r.LeaseMs, r.Lease = holder, leaseMs, event.LeaseStateHeld
+	// Record the idempotency key in the same way, so that a repeated request gets this epoch.
 	if key != (event.IdempotencyKey{}) {
 		keep := r.Acquired[max(0, len(r.Acquired)-stored.MaxAcquisitions+1):]
 		r.Acquired = append(append([]stored.Acquisition(nil), keep...), stored.Acquisition{Key: key, Epoch: r.Epoch})
 	}
+	// A takeover window from a release counts only until the next host. That host also takes the run's concurrency slot.
 	r.WindowMs = nil
 	if r.Dispatch != nil && r.Dispatch.Place != event.PlaceTaken {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceTaken })
 	}
 	r.UpdatedAt = tx.now
+	// Without a takeover window, the cluster would never end the run. A run with a lease gets at least the window 0.
 	if r.TakeoverMs == nil {
 		r.TakeoverMs = new(int64)
 	}
@@ -83,13 +92,15 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 	tx.announce(event.ChangeAcquired, r)
 }
 
-// nextEpoch returns the epoch of a run's next lease. The first one differs from all epochs of forgotten runs. For a run from a backup,
-// it is above all epochs that the restore has lost.
+// nextEpoch returns the epoch of a run's next lease. Usually this is the present epoch plus 1. But epochs are divided into
+// cycles, which are a billion apart, and two cases move to a higher cycle.
 func nextEpoch(tx *transaction, r *stored.Run) event.Epoch {
 	next := r.Epoch + 1
+	// A forgotten run can have had the same id. The first lease begins in the present cycle, above all epochs of that run.
 	if r.Epoch == 0 {
 		next = next.InCycle(tx.changes.Meta.Forgetting.Cycle)
 	}
+	// The run is older than the last restore. Its epochs must be above those that hosts got after the backup was made.
 	if era := tx.state.Roster.Load().Era(); era.Began != 0 && r.SID.Index() < era.Index {
 		next = max(next, next.InCycle(era.CycleOf(r.StartedAt)))
 	}
@@ -143,13 +154,13 @@ func releaseLease(tx *transaction, c *event.ReleaseLease) (event.Result, error) 
 	return event.Result{Run: r.View()}, err
 }
 
-// releaseRun leaves the run to another host. The takeover window is takeoverMs or, if that is nil, at least a default
-// time. r must be the active overlay's copy.
+// releaseRun leaves the run to another host. The takeover window is takeoverMs. If that is nil, it is the run's own window, but
+// at least a default time. r must be the active overlay's copy.
 func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) error {
 	return leaveHost(tx, r, takeoverMs, event.ChangeReleased)
 }
 
-// leaveHost is releaseRun with the change that readers get.
+// leaveHost is releaseRun with a choice of the change that the change feed reports.
 func leaveHost(tx *transaction, r *stored.Run, takeoverMs *int64, change event.ChangeKind) error {
 	window := max(stored.OrZero(r.TakeoverMs), event.DefaultReleaseWindowMs)
 	if takeoverMs != nil {
@@ -191,7 +202,8 @@ func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	if keepsWaiting(tx, r) { // the verdict is older than the setting
+	// Since the lessor decided, a pause or keepWaiting has been set. So only the lease expires, and the run stays open.
+	if keepsWaiting(tx, r) {
 		return lapseLease(tx, &event.LapseLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
 	}
 	return endByCluster(tx, r, event.StatusLost, c.MaxBytes)
@@ -218,6 +230,7 @@ func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run,
 }
 
 // requestStop is requestCancel with a reason. The first request decides. A run that waits has no host to notify, so it ends at once.
+// Otherwise the host has withinMs to end it.
 func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) (*stored.Run, error) {
 	if r.CancelRequested {
 		return r, nil
@@ -228,6 +241,7 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 	if why != event.StopNone {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Stop = why })
 	}
+	// The run is queued in its thread, or is a deferred child that waits for its caller. No host has seen it, so it is skipped.
 	if r.Dispatch.Unheard() || r.Dispatch.OrZero().Await.Caller {
 		d := *r.Dispatch
 		d.Turn, d.NewestAsker = event.TurnSkipped, stored.StreamID{}
@@ -242,7 +256,9 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 			return nil, err
 		}
 	}
-	if r.Dispatch.Deferred() && !r.Ended() { // it has too much to close, so the lessor ends it
+	// The run still waits for something, because its closing events were too large to end it above. End the wait, so that the
+	// lessor ends the run.
+	if r.Dispatch.Deferred() && !r.Ended() {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{} })
 		leaseChanged(tx, r, false)
 	}
@@ -275,6 +291,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 		}
 		addEvent(tx, r, e.Raw)
 	}
+	// The terminal event alone does not give the status: a lost and a failed run both end with RUN_ERROR.
 	walk.End = status
 	r.UpdatedAt = tx.now
 	if r.Lease == event.LeaseStateHeld {
@@ -286,6 +303,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	runChanged(tx, r)
 	tx.touchRun(r)
 	tx.notifyLessor(r, false) // it learns of every run that the cluster ends
+	// Complete the notice that notifyLessor has just added. A node without a lessor has none.
 	if n := len(tx.leaseViews); n > 0 {
 		v := &tx.leaseViews[n-1]
 		v.EndedBy, v.Offer.Dispatch = status, r.Dispatch // the dispatch says whether it has timed out

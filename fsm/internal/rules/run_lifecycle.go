@@ -9,7 +9,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules that create and delete runs.
+// The rules that create runs, and delete runs and threads.
+//
+// A new run can have a caller, which makes it a child. It can also be the retry of a failed run, which is called retried here.
+// position is the index of the command in its log entry. It becomes a part of the run's internal id.
 
 // createRun creates a run. If the run already exists in the same thread, the result is that run, and a named holder
 // acquires it. If it exists in another thread, the command is refused.
@@ -26,6 +29,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 		v := r.View()
 		v.Open = nil
 		return refuse(&event.RunExists{Run: v}), nil
+	// A retry of the request that has created the run, with the same idempotency key. It gets the same result.
 	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
 		result := repeatedResult(r, r.CreateEpoch)
 		result.Created = result.Refusal == nil
@@ -33,6 +37,7 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 	case c.Holder == "":
 		return event.Result{Run: r.View()}, nil
 	}
+	// The holder acquires the existing run. If it gets a new lease, the request's takeover window replaces the old one.
 	_, again := r.AcquiredBy(c.Key)
 	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key, KnowsRetries: c.KnowsRetries})
 	if again || c.TakeoverMs == nil || result.Refusal != nil || err != nil {
@@ -85,6 +90,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 			return event.Result{Refusal: refusal}, err
 		}
 	}
+	// Decide which hosts get the run and when, and add it to the state. Nothing is refused after this.
 	if err := planRun(tx, r, c, events); err != nil {
 		return event.Result{}, err
 	}
@@ -110,17 +116,21 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 		}
 	}
 	leaseChanged(tx, r, true)
+	// c.Waits says that the command has options for a claim, such as an agent. Announce the run if a host can get it at once.
 	if c.Waits() && checkReady(tx, r, r.Agent()) == nil && !paused(tx, r) {
 		tx.announce(event.ChangeReady, r)
 	}
 	switch {
+	// This option cancels the older runs of the thread. It has nothing to do with interrupts that wait for a decision.
 	case c.Interrupt:
 		err = interruptThread(tx, r)
+	// A run of the thread can be waiting for this message.
 	case c.Enqueue:
 		err = queueChanged(tx, r.Thread)
 	case caller != nil:
 		err = recordCall(tx, caller, r)
 	}
+	// A retry continues the children of the failed run, and gets copies of its deferred children.
 	if retried != nil && err == nil {
 		callChanged(tx, r.Thread)
 		if err = takeOverCalls(tx, r); err == nil {
@@ -130,7 +140,8 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	return event.Result{Created: true, Run: r.View()}, err
 }
 
-// planEnding gives a new run what it inherits as a retry, its timeouts, and its wait for the caller.
+// planEnding gives a new run what it inherits as a retry, and its timeouts. A deferred child (DeferOn) also gets its wait for
+// the end of its caller.
 func planEnding(tx *transaction, r *stored.Run, c *event.CreateRun, retried *stored.Run) {
 	if retried == nil && c.TimeoutMs == 0 && c.DeferOn == 0 {
 		return
@@ -157,15 +168,19 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	case !r.Ended():
 		return refuse(&event.RunActive{ActiveRunID: r.ID}), nil
 	}
+	// An open retry can still need the step records of this run.
 	if retry := tx.state.OpenRuns.RetryAfter(r); retry != nil {
 		return refuse(&event.RunActive{ActiveRunID: retry.ID}), nil
 	}
 	switch protects, err := state.ProtectsApproval(tx.state, r, tx.state.InterruptsOf); {
 	case err != nil:
 		return event.Result{}, err
-	case protects: // the approval waits behind the oldest open run
+	// A run with an approval for r's interrupt waits behind the thread's oldest open run. Only that interrupt keeps the
+	// approved tool call from being replaced meanwhile.
+	case protects:
 		return refuse(&event.RunActive{ActiveRunID: tx.state.OpenRuns.InThread(r.Thread)[0].ID}), nil
 	}
+	// dropEvidence deletes the run, and first cancels the interrupts whose tool it may have run. false: this is no purge.
 	return dropEvidence(tx, r, false)
 }
 

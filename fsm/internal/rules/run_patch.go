@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The rules that change the metadata of runs and threads.
+// The rules that change the metadata of runs and threads, and the retention time of a run.
 
 // patchRun merges a JSON merge patch (RFC 7396) into the run's metadata, changes how long it is kept, or both.
 func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
@@ -21,11 +21,13 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 		return refuse(&event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}), nil
 	}
 	merged := r.Metadata
+	// Only a command that changes the retention time may come without a patch.
 	if len(c.Patch) > 0 || c.Retain == nil {
 		if merged, refusal = mergeMetadata(r.Metadata, c.Patch); refusal != nil {
 			return refuse(refusal), nil
 		}
 	}
+	// A patch that changes nothing is not written, so the change feed does not report it.
 	if tx.level >= event.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameRetention(r.RetainMs, c.Retain.Ms)) {
 		return event.Result{Run: r.View()}, nil
 	}
@@ -47,6 +49,7 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 
 // patchThread merges a JSON merge patch into the metadata of a thread.
 func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
+	// Live is the number of the thread's runs. A thread without runs does not exist.
 	head, err := tx.state.FindThread(c.Thread)
 	if err != nil || head.Live == 0 {
 		return refuse(event.ErrThreadNotFound), err
@@ -60,6 +63,7 @@ func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
 		return event.Result{}, err
 	}
 	t.Metadata = string(merged)
+	// Estimate what the metadata and its entries in the index of labels add to the next flush.
 	tx.changes.Grow(len(merged))
 	tx.changes.GrowByLabels(merged)
 	tx.effects.WriteString(string(c.Thread))
@@ -70,7 +74,7 @@ func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
 	return event.Result{Metadata: t.Metadata}, err
 }
 
-// announceThread adds the change for a thread that has runs.
+// announceThread reports a patch of a thread in the change feed. Each change names a run, so this one names the newest.
 func announceThread(tx *transaction, t *stored.ThreadHead) error {
 	newest, err := newestRuns(tx, t, 1)
 	if err != nil {

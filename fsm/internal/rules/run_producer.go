@@ -5,7 +5,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How repeated appends of a producer are recognised, for runs and for plain streams.
+// A producer is a client that numbers its appends, so that a retry is written only once. Each append has the producer's id,
+// its epoch, and a sequence number, which begins with 0 in each epoch. This file recognises repeated and missing numbers, for
+// runs and for plain streams. The producer's epoch is unrelated to the epoch of a lease.
 
 // producerCheck is the result of checking a request's producer headers against a log. It is nil if the request has none.
 type producerCheck struct {
@@ -26,6 +28,7 @@ func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*pr
 	}
 	p := &producerCheck{ref: ref, known: all[ref.ID]}
 	switch {
+	// A log stores a limited number of producers. At the limit, a new one replaces one that has been idle for long.
 	case p.known == nil:
 		forget, ok := stored.Admit(all, tx.now)
 		p.forget, p.full = forget, !ok
@@ -44,15 +47,17 @@ func (p *producerCheck) repeated() bool {
 func (p *producerCheck) duplicate(r *stored.Run, b *event.Batch) event.Result {
 	was, ok := p.known.Lookup(p.ref.Seq)
 	switch {
+	// Only the last appends of a producer are stored. This one is older, so its offsets are no longer known.
 	case !ok:
 		return event.Result{Appended: event.Appended{Tail: r.Tail, Duplicate: true, Forgotten: true, CancelRequested: r.CancelRequested}}
+	// The same sequence number came with other events, so this is no retry.
 	case was.Body != b.BodyHash:
 		return refuse(&event.ProducerConflict{Seq: p.ref.Seq})
 	}
 	return event.Result{Appended: event.Appended{FirstOffset: was.First, Tail: was.Tail, Duplicate: true, CancelRequested: r.CancelRequested}}
 }
 
-// checkGap refuses a sequence number that is not the producer's next one.
+// checkGap refuses a sequence number that is not the producer's next one, and a new producer for which the log has no room.
 func (p *producerCheck) checkGap() event.Refusal {
 	if p == nil {
 		return nil
@@ -81,7 +86,7 @@ func (p *producerCheck) streamResult() *event.StreamResult {
 	return &event.StreamResult{ProducerEpoch: p.ref.Epoch, ProducerSeq: p.ref.Seq}
 }
 
-// checkSequence refuses a sequence number that is not the producer's next one. A new producer epoch must begin with 0.
+// checkSequence is checkGap for Durable Streams, which has its own refusal for a new producer epoch that does not begin with 0.
 func (p *producerCheck) checkSequence() event.Refusal {
 	if p != nil && p.known != nil && p.ref.Epoch > p.known.Epoch && p.ref.Seq != 0 {
 		return &event.ProducerReset{ProducerEpoch: p.known.Epoch}

@@ -13,6 +13,8 @@ import (
 // run to purge.
 func setRetention(tx *transaction, c *event.SetRetention) event.Result {
 	mt := &tx.changes.Meta
+	// ForgetAfterMs is how long the id of a deleted run stays in use. Older tombstones have no time of deletion, so their time
+	// counts from when this setting is switched on.
 	if c.ForgetAfterMs != nil {
 		if mt.Retention.ForgetAfterMs == nil {
 			mt.Forgetting.Since = tx.now
@@ -20,6 +22,7 @@ func setRetention(tx *transaction, c *event.SetRetention) event.Result {
 		tx.effect(uint64(*c.ForgetAfterMs), uint64(mt.Forgetting.Since))
 	}
 	mt.Retention.Retention = event.Retention{MaxAgeMs: clonePointer(c.MaxAgeMs), MaxRuns: clonePointer(c.MaxRuns), ForgetAfterMs: clonePointer(c.ForgetAfterMs)}
+	// Add the new setting to the state hash.
 	var e stored.Encoder
 	mt.Retention.Encode(&e)
 	tx.effects.Write(e.B)
@@ -41,6 +44,7 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	if refusal != nil || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
+	// c.Newer is the number of runs that ended later, as the leader has counted it. The limit on the number of runs needs it.
 	over, err := tx.state.RetentionExpired(r, tx.now, c.Newer, tx.state.InterruptsOf)
 	if err != nil {
 		return event.Result{}, err
@@ -91,7 +95,8 @@ func cancelUnprovable(tx *transaction, thread event.ThreadID, interrupts []*stor
 		i.Status, i.Answerer = event.InterruptCancelled, ""
 		setInterrupt(tx, t, thread, all, i)
 		interrupted, err := tx.state.RunOf(i.AskedBy)
-		if err == nil && interrupted.Asks() { // its caller must not wait for a decision that cannot come
+		// The interrupted run is a child. End its call, because its caller must not wait for a decision that cannot come.
+		if err == nil && interrupted.Asks() {
 			err = closeInterrupts(tx, interrupted, event.StopCaller)
 		}
 		if err != nil {

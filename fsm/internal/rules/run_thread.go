@@ -15,6 +15,8 @@ import (
 //
 // Stored names use older words: an "answer" is a decision, AskedBy is the run that raised an interrupt, Answerer and Answered identify
 // the run that resumed it, and a "place" is a position in the thread. The overlay holds the changes that are not on disk yet.
+// An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers). In a thread's head, Live is the number of its
+// runs, and Next the position of the next one.
 
 // writableThread returns the active overlay's copy of a thread's head, which can be changed.
 func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, error) {
@@ -27,6 +29,7 @@ func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, e
 		return nil, err
 	}
 	t := &stored.ThreadChange{ThreadHead: head, WasMetadata: head.Metadata}
+	// Was is the time under which the list of threads has this one on disk, so that the flush can remove that entry.
 	if head.Live > 0 {
 		t.Was = head.Activity
 	}
@@ -43,6 +46,7 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	if err != nil {
 		return err
 	}
+	// This is the thread's first run. The cycle tells the thread from a forgotten one with the same id.
 	if t.Next == 0 {
 		tx.changes.AddThreadName(r.Thread)
 		t.Cycle = tx.changes.Meta.Forgetting.Cycle
@@ -65,6 +69,7 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	if t.Live--; t.Live == 0 {
 		t.ID, t.Metadata = "", ""
 	}
+	// A purged run leaves its tail, so that a reader of the thread learns whether it has missed events.
 	left := stored.Placed{}
 	if purged {
 		left = stored.Placed{Purged: true, Tail: r.Tail}
@@ -73,8 +78,8 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	return forgetInterrupts(tx, t, r)
 }
 
-// newestRuns returns the newest runs that a thread still has, the newest first. most must not exceed their number, because
-// retention can have left many positions without a run at the start.
+// newestRuns returns the newest runs that a thread still has, the newest first. most must not exceed their number. Otherwise the
+// search would go on through the positions at the thread's start, where retention can have removed very many runs.
 func newestRuns(tx *transaction, t *stored.ThreadHead, most uint64) ([]stored.StreamID, error) {
 	runs, thread := make([]stored.StreamID, 0, most), stored.FingerprintOf(t.ID)
 	for n := t.Next; n > 0 && len(runs) < cap(runs); n-- {
@@ -123,8 +128,10 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 			switch late, err := comesLate(tx, r, i, resume); {
 			case err != nil:
 				return nil, err
+			// The interrupt already has a decision, and r is no retry that may repeat it.
 			case i.Status != event.InterruptPending && !again:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
+			// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
 			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
 				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil
 			case late:
@@ -153,19 +160,21 @@ func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event
 	return err == nil && interrupted.Unanswered(), err
 }
 
-// repeatsDecision reports whether a retry may repeat its decision on an interrupt that has not opened again. There are three
-// cases: the decision of a run that it continues has stayed, a timeout has closed the interrupt, or [overridesDismissal] allows it.
+// repeatsDecision reports whether a retry may repeat its decision on an interrupt that has not opened again.
 func repeatsDecision(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelEndings || r.RetryOf() == "" {
 		return false, nil
 	}
 	switch {
+	// No run has decided. The retry may decide if a timeout or an expiry has closed the interrupt of a child.
 	case i.Answerer == "":
 		interrupted, err := tx.state.RunOf(i.AskedBy)
 		return err == nil && interrupted.Unanswered(), err
+	// A run is named, but none of its events has the decision: the cluster has cancelled the interrupt for a queued message.
 	case i.Answered == (stored.StreamID{}):
 		return overridesDismissal(tx, r, started, i)
 	}
+	// The decision has stayed. It must come from the same chain of retries as r. First is the run with which that chain began.
 	by, gone, err := existingRun(tx, i.Answerer)
 	return gone == nil && err == nil && by.SID == i.Answered && (by.ID == r.First() || by.First() == r.First()), err
 }
@@ -198,6 +207,7 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 				continue
 			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
+			// The decision lets a tool run. Pinned records that it names the interrupted run. See run_approval.go.
 			if decision := decisions[i.ID]; decision.Permits {
 				i.ApprovedBy, i.Pinned = r.SID, decision.AskedBy != ""
 				t.Approvals++
@@ -214,6 +224,7 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 		if len(d.Asked) > 0 && tx.level >= event.LevelRetries {
 			terms = event.AskedTerms(events[n].Raw)
 		}
+		// Record the interrupts that the event raises. Each replaces an older one with the same id.
 		for index, id := range d.Asked {
 			replaced := all[stored.FingerprintOf(id)]
 			if err := continueCallAfterReplace(tx, r, replaced); err != nil {
@@ -257,7 +268,8 @@ func reopenInterrupts(tx *transaction, r *stored.Run) error {
 		if err != nil {
 			return err
 		}
-		// With Stays, later runs search for what the tool has done. Without an approval, it has done nothing.
+		// Stays makes later runs search for what the tool has done. An interrupt that an edit has replaced also stays closed, but
+		// needs that search only if it was approved. Without an approval, the tool has done nothing.
 		i.Stays = i.Stays || r.Dispatch.OrZero().Cleanups > 0 || replaced && i.ApprovedBy != stored.StreamID{}
 		if !i.Stays && !replaced {
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
@@ -274,6 +286,7 @@ type interruptsByRun map[stored.StreamID][]stored.Fingerprint
 // forgetInterrupts removes the interrupts of a deleted run. Its decisions on other interrupts stay. An entry can
 // delete many runs of a thread, so the interrupts are searched only once.
 func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) error {
+	// Only a run with the status waiting has raised interrupts.
 	if t.Interrupts == 0 || r.Status != event.StatusWaiting {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 // whatever Go version they were built with. The output of encoding/json has changed in the past, so this file has its
 // own encoder. It writes the same bytes as encoding/json did when the first logs were written.
 
-// appendChange appends a message of the stream of changes. For the fields see [event.Change].
+// appendChange appends a message of the change feed. For the fields see [event.Change].
 func appendChange(dst []byte, c *event.Change) []byte {
 	dst = appendJSONString(append(dst, `{"change":`...), string(c.Change))
 	dst = appendJSONString(append(dst, `,"runId":`...), string(c.RunID))
@@ -28,7 +28,8 @@ func appendChange(dst []byte, c *event.Change) []byte {
 	return append(dst, '}')
 }
 
-// wakeEvent is the event that a pull-wake subscription appends to its wake stream.
+// wakeEvent tells the workers of a subscription that a stream has new messages. A subscription of the type pull-wake appends it to
+// another stream, its wake stream, which the workers read.
 type wakeEvent struct {
 	subscription event.SubscriptionID
 	stream       event.StreamName

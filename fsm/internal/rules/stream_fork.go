@@ -7,8 +7,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A fork reads the messages before its first own offset from its source's log. Nothing is copied. The state counts the
-// forks of each log ([stored.KeySource]). A deleted log keeps its messages until its last fork is deleted.
+// A fork is a stream that begins with the messages of another stream or of a run, its source. It reads the messages before its
+// first own offset from the source's log. Nothing is copied. The state counts the forks of each log ([stored.KeySource]). A deleted
+// log keeps its messages until its last fork is deleted.
 
 // branchOff makes s a fork. It determines the offset at which s leaves its source.
 func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal, error) {
@@ -45,9 +46,12 @@ func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal,
 			return &event.ContentTypeConflict{ContentType: from.ContentType}, nil
 		}
 	}
+	// The proposing node has computed the offset for one generation of the source. If the name means another stream by now,
+	// that offset is outdated.
 	if c.Generation != "" && c.Generation != event.Generation(b.SID.String()) {
 		return &event.StaleVerdict{}, nil
 	}
+	// Without an offset in the command, the fork begins at the source's tail.
 	b.At = tail
 	if c.At != nil {
 		b.At = *c.At
@@ -55,6 +59,7 @@ func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal,
 	if b.At > tail {
 		return &event.ForkOffset{Tail: tail}, nil
 	}
+	// Requested is the offset that a repeated request may name. If this request has named none, it is the offset that it got.
 	if b.Requested == nil {
 		at := b.At
 		b.Requested = &at
@@ -95,6 +100,7 @@ func removeFork(tx *transaction, b *stored.Branch) (*stored.Stream, error) {
 	if n > 0 {
 		return nil, nil
 	}
+	// The last fork is gone. If the source is a deleted run, its records can be removed now.
 	if b.OfRun {
 		name, err := tx.state.FindName(event.RunID(b.Source))
 		if err == nil && name.Deleted {
@@ -103,6 +109,7 @@ func removeFork(tx *transaction, b *stored.Branch) (*stored.Stream, error) {
 		}
 		return nil, err
 	}
+	// Gone marks a stream that was deleted, and was kept only for its forks.
 	from, err := tx.state.StreamOf(b.SID)
 	if err != nil || !from.Gone {
 		return nil, err

@@ -8,7 +8,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How commands find, create, change and delete plain streams.
+// How commands find, create, change and delete plain streams, which are the Durable Streams that are no runs.
+//
+// A command changes only the copy of a stream in the active overlay (tx.changes), which holds the changes that are not on disk yet.
 
 // findStream returns the stream with that name, as commands see it. If the stream's time is over, it counts as deleted,
 // even if its end was not applied yet.
@@ -17,6 +19,7 @@ func findStream(tx *transaction, name event.StreamName) (*stored.Stream, error) 
 	switch {
 	case err != nil:
 		return nil, err
+	// The stream is deleted, but its name stays in use, because forks still read its messages.
 	case s.Gone:
 		return nil, event.ErrStreamGone
 	case s.Overdue(tx.clocks()):
@@ -43,6 +46,7 @@ func addStream(tx *transaction, s *stored.Stream) {
 	o := tx.changes
 	o.SetStreamName(s.Name, stored.NameEntry{SID: s.SID})
 	o.SetStream(s)
+	// 40 estimates the bytes for the next flush.
 	o.Mark(s.SID, stored.ChangeCreated, 40)
 	tx.state.StreamNames.Add(stored.FingerprintOf(s.Name))
 	if s.Expires() {

@@ -9,12 +9,16 @@ import (
 )
 
 // The rules for plain streams of the Durable Streams protocol, which have any messages instead of the events of a run.
+//
+// A stream is "overdue" if its TTL or its end time has passed. It is "gone" if it is deleted, but forks still read its messages.
+// A name can be used again after a deletion, and the generation tells these streams apart.
 
 const defaultContentType = "application/octet-stream"
 
 // createStream creates a stream or finds the existing one.
 func createStream(tx *transaction, position int, c *event.CreateStream) (event.Result, error) {
 	s, err := tx.state.FindStream(c.Name)
+	// The leader has not deleted the overdue stream yet. Delete it now, which frees the name unless forks read the stream.
 	if err == nil && s.Overdue(tx.clocks()) {
 		if err = endStream(tx, s); err == nil {
 			s, err = tx.state.FindStream(c.Name)
@@ -29,6 +33,7 @@ func createStream(tx *transaction, position int, c *event.CreateStream) (event.R
 		return refuse(event.ErrStreamGone), nil
 	}
 	r := streamResult(tx, s)
+	// A retry of the request that has created the stream, with the same idempotency key.
 	if c.Key != (event.IdempotencyKey{}) && c.Key == s.CreateKey {
 		r.Created = true
 		return r, nil
@@ -41,6 +46,7 @@ func createStream(tx *transaction, position int, c *event.CreateStream) (event.R
 
 // differs names the first difference between a creation and the existing stream. It returns "" if there is none.
 func differs(s *stored.Stream, c *event.CreateStream) string {
+	// A request without a content type means the default. For a fork it means the type of the source, which s has inherited.
 	want := c.ContentType
 	if want == "" {
 		want = defaultContentType
@@ -56,6 +62,7 @@ func differs(s *stored.Stream, c *event.CreateStream) string {
 	case !sameFork(s.Fork, c.Fork):
 		return "fork"
 	}
+	// A fork that names no expiry has got that of its source, so there is nothing to compare.
 	inherits := c.Fork != nil && c.TTLSeconds == nil && c.ExpiresAt == nil
 	switch {
 	case inherits:
@@ -191,6 +198,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 		return appendResult(tx, s, p), nil
 	}
 	if s.Closed {
+		// Closing a closed stream again is no error.
 		if c.Close && len(c.Messages) == 0 && c.Producer == nil {
 			return streamResult(tx, s), nil
 		}
@@ -202,6 +210,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 	if refusal := p.checkSequence(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
+	// Stream-Seq is a text that a writer can send. It must grow with each append, compared byte by byte.
 	if c.Seq != "" && s.LastSeq != "" && c.Seq <= s.LastSeq {
 		return refuse(&event.StreamSeqConflict{LastSeq: s.LastSeq}), nil
 	}
@@ -211,6 +220,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 // writeStream applies an accepted append or close. s must be the active overlay's copy.
 func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *producerCheck) (event.Result, error) {
 	first := s.Tail
+	// A plain stream has no lease, so its records have the epoch 0.
 	for _, m := range c.Messages {
 		tx.changes.AddRecord(&s.LogHead, 0, tx.now, m)
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The rules for a run that is written through the Durable Streams protocol. Its messages are bare events, or are framed
-// as numbered records.
+// The rules for a run that is written through the Durable Streams protocol: PUT creates or acquires it, and POST appends or
+// closes. Its messages are bare events, or are "framed": each is wrapped in a record with a growing number. In this protocol, a run
+// is "closed" if it has ended. "The active overlay's copy" of a run comes from [writableRun].
 
 // openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease.
 func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event.Result, error) {
@@ -21,11 +22,13 @@ func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event
 		return refuse(err), nil
 	case err != nil:
 		return event.Result{}, err
+	// A retry of the request that has created the run, with the same idempotency key. It gets the same result.
 	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
 		result := repeatedResult(r, r.CreateEpoch)
 		result.Created = result.Refusal == nil
 		return result, nil
 	}
+	// A repeated acquisition has raised the epoch itself, so its expected epoch no longer matches.
 	_, again := r.AcquiredBy(c.Key)
 	switch {
 	case c.Epoch != nil && *c.Epoch != r.Epoch && !again:
@@ -38,6 +41,7 @@ func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event
 		return event.Result{Run: r.View()}, nil
 	}
 	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key})
+	// leased is the copy of the run that has the new lease. Only a new lease takes the settings of the request.
 	leased := tx.changes.Runs[r.SID]
 	if again || result.Refusal != nil || err != nil || leased == nil {
 		return result, err
@@ -54,6 +58,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	if c.Epoch != nil && *c.Epoch > 0 {
 		return refuse(&event.Fenced{Epoch: *c.Epoch}), nil
 	}
+	// The thread is that of the request, or else that of RUN_STARTED, or else one with the run's own id.
 	thread, parent := event.ThreadID(c.Run), event.RunID("")
 	if events := c.Messages.Events; len(events) > 0 && events[0].Header.Type == event.TypeRunStarted {
 		h := &events[0].Header
@@ -67,6 +72,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	if c.Thread != "" {
 		thread = c.Thread
 	}
+	// false gives the run the lenient grammar.
 	r := newRun(tx, position, c.Run, thread, parent, false)
 	r.SetOrigin(c.Sender, nil)
 	walk, refusal, err := checkMessages(tx, r, &c.Messages)
@@ -79,6 +85,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	if refusal, err := checkInterruptRefs(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	// checkCreator and planRun take a CreateRun, so they get one with the fields that they need.
 	if events := c.Messages.Events; len(events) > 0 {
 		if refusal, err := checkCreator(tx, &event.CreateRun{Thread: thread, Started: &events[0], Sender: c.Sender}, nil); refusal != nil || err != nil {
 			return event.Result{Refusal: refusal}, err
@@ -125,6 +132,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 		return event.Result{Run: r.View(), Stream: p.streamResult()}, nil
 	}
 	if r.Ended() {
+		// Closing an ended run again is no error.
 		if c.Close && len(c.Messages.Events) == 0 {
 			return event.Result{Run: r.View(), Stream: p.streamResult()}, nil
 		}
@@ -136,6 +144,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	if refusal := p.checkSequence(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
+	// Stream-Seq is a text that a writer can send. It must grow with each append, compared byte by byte.
 	if last := r.Framing.StreamSeq; c.Seq != "" && last != "" && c.Seq <= last {
 		return refuse(&event.StreamSeqConflict{LastSeq: last}), nil
 	}
@@ -183,6 +192,7 @@ func checkMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event
 		}
 		last := r.Framing.Seq
 		for i, seq := range m.Seqs {
+			// The numbers must grow. Only the first record of a run can have any number.
 			if seq <= last && (r.Tail > 0 || i > 0) {
 				return nil, &event.InvalidEvent{Index: i, Reason: fmt.Sprintf("record %d does not follow record %d", seq, last)}, nil
 			}
@@ -222,6 +232,8 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *
 	if c.Seq != "" {
 		r.Framing.StreamSeq = c.Seq
 	}
+	// The writer closes without a terminal event. The run stays open, and its lease, held or expired, is released for another
+	// host. Any other request renews the lease.
 	if c.Close && !r.Ended() && r.Lease.Placed() {
 		if err := releaseRun(tx, r, nil); err != nil {
 			return event.Result{}, err

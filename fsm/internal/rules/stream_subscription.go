@@ -12,6 +12,10 @@ import (
 // The rules for the subscriptions of the Durable Streams protocol. A subscription has a link to each of its streams,
 // with the offset that its consumer has acknowledged. New messages start a wake, which notifies the consumer and lasts
 // until the consumer is done or its lease expires.
+//
+// A subscription selects streams by a pattern, or names them explicitly. A "webhook" subscription notifies its consumer with a
+// request from the leader. A "pull-wake" subscription appends an event to a wake stream, and a worker then claims the wake. Each
+// wake has a higher generation, which fences the consumers of earlier ones.
 
 // subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty.
 func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.KeyID) (event.Result, error) {
@@ -31,6 +35,8 @@ func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.Ke
 	if n := len(event.AppendSubscriptionConfig(nil, &c.Config)); n > event.MaxSubscriptionBytes {
 		return refuse(&event.TooLarge{What: "bytes of a subscription", Limit: event.MaxSubscriptionBytes}), nil
 	}
+	// The first subscription of the cluster brings the signing keys for all. They are in the command, because Apply must not
+	// use random numbers.
 	if tx.state.Subs.Keys == nil {
 		keys := c.Keys
 		tx.state.Subs.Keys = &keys
@@ -51,7 +57,8 @@ func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.Ke
 	return event.Result{Created: true, Subscription: s.View()}, nil
 }
 
-// countSubscriptions returns how many subscriptions count in the same limit as a new one.
+// countSubscriptions returns how many subscriptions count in the same limit as a new one. These are the subscriptions of its
+// tenant. Below [event.LevelEndings], all subscriptions share one limit.
 func countSubscriptions(tx *transaction, c *event.Subscribe) (n int) {
 	tenant := c.Config.Tenant(c.ID)
 	for _, s := range tx.state.Subs.List {
@@ -68,7 +75,8 @@ func unsubscribe(tx *transaction, id event.SubscriptionID) event.Result {
 	if s == nil {
 		return event.Result{}
 	}
-	tx.state.Subs.Remove(id) // its links have its stream id in their keys, which is never used again: nothing reads them
+	// The stored links can stay. Their keys contain the subscription's internal id, which is never used again.
+	tx.state.Subs.Remove(id)
 	tx.changes.SetPair(stored.SubscriptionKey(id), stored.Forgotten)
 	tx.effects.WriteString("unsubscribed")
 	tx.effects.Write(s.SID[:])
@@ -85,10 +93,13 @@ func linkNow(tx *transaction, s *stored.Subscription, name event.StreamName) err
 	}
 	l := &stored.Link{Explicit: true}
 	switch from, err := tx.state.FindStream(name); {
+	// A stream that does not exist yet is linked from offset 0.
 	case errors.Is(err, event.ErrStreamNotFound):
 	case err != nil:
 		return err
-	case from.Overdue(tx.clocks()): // it counts as deleted, but a node that starts would find its tail
+	// The stream has expired, but is still stored. After a restart, a node would read its tail, and take its messages for
+	// pending. This key tells the node not to.
+	case from.Overdue(tx.clocks()):
 		tx.changes.SetPair(stored.LateLinkKey(s.SID, from.SID), l.Encode())
 	case !from.Gone:
 		l.Acked, l.Tail = from.Tail, from.Tail
@@ -118,6 +129,7 @@ func linkStreams(tx *transaction, c *event.LinkStreams) (event.Result, error) {
 	for _, name := range c.Remove {
 		switch l := s.Links[name]; {
 		case l == nil:
+		// The pattern selects the stream, too, so the link stays.
 		case s.Watches(name):
 			l.Explicit = false
 			linkChanged(tx, s, name, l)
@@ -165,6 +177,7 @@ func notifySubscriptions(tx *transaction, s *stored.Stream, before event.Offset)
 			linkChanged(tx, sub, s.Name, l)
 		}
 		l.Tail = s.Tail
+		// WakeID is empty while no wake is under way. Otherwise the end of that wake starts the next one.
 		if l.Tail > l.Acked && sub.WakeID == "" {
 			if err := wakeSubscription(tx, sub, s.Name); err != nil {
 				return err
@@ -185,9 +198,11 @@ func unlinkEverywhere(tx *transaction, name event.StreamName) {
 
 // wakeSubscription starts the next wake: a webhook must be delivered, or a wake event is appended.
 func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.StreamName) error {
+	// After a restore, LostCount is above all generations that the old cluster can have given out.
 	s.Generation = max(s.Generation, tx.state.Roster.Load().Era().LostCount()) + 1
 	s.WakeID = fmt.Sprintf("w_%x_%x", tx.index, s.Generation)
 	s.Trigger, s.Holder, s.Deadline = trigger, "", 0
+	// The lease of a webhook begins now. That of a worker begins with its claim.
 	if s.Config.Type == event.SubscriptionWebhook {
 		s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
 	}
@@ -225,7 +240,8 @@ func claimWake(tx *transaction, c *event.ClaimWake) (event.Result, error) {
 	if !ok {
 		return refuse(event.ErrNothingPending), nil
 	}
-	// If the wake is from a backup, the restore can have lost its claim by another worker.
+	// Start a new wake if there is none. Do so too if the wake is from before a restore, because another worker can have
+	// claimed it after the backup was made.
 	if s.WakeID == "" || s.Generation < tx.state.Roster.Load().Era().LostCount() {
 		if err := wakeSubscription(tx, s, first); err != nil {
 			return event.Result{}, err

@@ -13,10 +13,11 @@ import (
 // transaction applies one committed entry. It contains what the entry reads, the overlay for its changes, and who must
 // be notified of them afterwards. It runs under the state's lock.
 //
-// The rules for the commands are plain functions that take a transaction.
+// The rules for the commands are plain functions that take a transaction. The overlay holds the changes that are not on disk
+// yet. A watch is what a waiting reader has registered. The lessor is the loop on the leader that expires leases and assigns runs.
 type transaction struct {
 	state   *state.State
-	changes *stored.Overlay // takes every change
+	changes *stored.Overlay // the active overlay, which takes every change
 	index   uint64
 	now     event.Time  // log time
 	level   event.Level // the roster's level when the entry began; rules that have changed check it
@@ -29,7 +30,9 @@ type transaction struct {
 	calls          []event.ThreadID                   // see [callChanged]
 	shrunkCalls    []event.ThreadID                   // the calls that can have lost a run or an interrupt: see [endAbandoned]
 
-	freePosition int // the first one after the entry's commands, for a command that creates several runs
+	// freePosition is for a command that creates several runs. A run's internal id contains the position of its command in the
+	// entry, so each further run takes the next position after the entry's commands.
+	freePosition int
 
 	wake state.WakeList
 
@@ -51,7 +54,7 @@ func (tx *transaction) effect(numbers ...uint64) {
 	}
 }
 
-// clocks returns the log's clocks at this entry.
+// clocks returns the two clocks by which streams and wakes expire, at this entry: the log's time, and the cluster's uptime.
 func (tx *transaction) clocks() stored.Clocks { return tx.changes.Meta.Clocks() }
 
 // touch wakes the watches of that name.
@@ -63,7 +66,8 @@ func (tx *transaction) touchRun(r *stored.Run) {
 	tx.wake.Threads = append(tx.wake.Threads, r.Thread)
 }
 
-// touchAppended is touchRun after an append of these events. Step records alone wake the watches later.
+// touchAppended is touchRun after an append of these events. Readers do not get the content of step records. So if the append
+// has nothing else, they are woken after a short delay, or with the next event.
 func (tx *transaction) touchAppended(r *stored.Run, events []event.Event) {
 	for i := range events {
 		if events[i].Header.Type != event.TypeRaw || !event.IsStepRecord(events[i].Raw) {
@@ -74,15 +78,18 @@ func (tx *transaction) touchAppended(r *stored.Run, events []event.Event) {
 	tx.wake.Delayed = append(tx.wake.Delayed, state.ThreadRun{Thread: r.Thread, Run: r.ID})
 }
 
-// announce adds a message to the stream of changes. It contains the run directly after the change.
+// announce adds a message to the change feed. It describes the run directly after the change.
 func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 	change := event.Change{Change: kind, RunID: r.ID, ThreadID: r.Thread, Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now}
-	if !kind.IsEdit() { // a reader that counts ends by their status must not count an edit
+	// An edit is a deletion, a purge or a patch. It has no status, because a reader that counts ends by their status must not
+	// count it. Clusters below LevelChanges report no edits.
+	if !kind.IsEdit() {
 		change.Status = r.Status
 	} else if tx.level < event.LevelChanges {
 		return
 	}
 	raw := appendChange(nil, &change)
+	// The feed is stored like the log of a run, but its head is in Meta. AddRecord advances a temporary head, which is copied back.
 	c := &tx.changes.Meta.Changes
 	c.Trim(tx.now)
 	log := &stored.LogHead{SID: stored.ChangesID, Tail: c.Tail, Chain: c.Chain}
@@ -99,6 +106,7 @@ func (tx *transaction) reportLease(r *stored.Run, renewed bool) {
 	}
 }
 
+// concernsLessor reports whether the run has had a lease, has a takeover window or a requested cancel, or is one for a claim.
 func concernsLessor(r *stored.Run) bool {
 	return r.Lease != "" || r.TakeoverMs != nil || r.CancelRequested || r.Offered()
 }
@@ -112,5 +120,5 @@ func (tx *transaction) notifyLessor(r *stored.Run, renewed bool) {
 	}
 }
 
-// clock returns the log's clock at this entry.
+// clock returns the log's time at this entry, together with its distance to the time of day.
 func (tx *transaction) clock() event.Clock { return state.ClockOf(&tx.changes.Meta) }

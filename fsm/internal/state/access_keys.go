@@ -14,10 +14,11 @@ import (
 type AccessKeys struct {
 	mu      sync.RWMutex
 	byID    map[event.KeyID]*event.Key
-	changed uint64 // the last log entry that changed them. After the start or a restore, it can be a later one
+	changed uint64 // see ChangedAt
 }
 
-// ChangedAt returns the index of the last entry that changed a key, or of a later one.
+// ChangedAt returns the index of the last log entry that changed a key. After a start or a restore that is not known, so it
+// returns the last index of the loaded state, which can be later.
 func (s *AccessKeys) ChangedAt() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -72,7 +73,8 @@ func (s *AccessKeys) Count(matches func(*event.Key) bool) (n int) {
 	return n
 }
 
-// ScheduleExpiry returns when the key of a schedule or the creator of that key expires, or 0.
+// ScheduleExpiry returns when a schedule stops creating runs, or 0 for never. This is the earliest expiry among the access key
+// that owns the schedule, the key that created that key, and so on.
 func ScheduleExpiry(keys *AccessKeys, s *stored.Schedule) (end event.Time) {
 	for k := keys.Find(s.Owner.Key); k != nil; k = keys.Find(k.Creator) {
 		if k.ExpiresAt != nil && (end == 0 || *k.ExpiresAt < end) {

@@ -5,7 +5,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// What results, readers and the lessor see of a run.
+// Views of the state for two audiences: a run as the API shows it, and runs and settings as the lessor needs them. The lessor
+// is the loop on the leader that expires leases, ends runs without a host, and assigns runs to claims.
 
 // ShowPause corrects the view of a run that seems ready, if its agent is paused. v can be nil.
 func ShowPause(s *State, v *event.Run) {
@@ -20,12 +21,16 @@ func LeaseView(r *stored.Run) event.LeaseView {
 		Run: r.ID, Ended: r.Ended(), Epoch: r.Epoch, Tail: r.Tail, Holder: r.Holder, LeaseMs: r.LeaseMs, State: r.Lease,
 		TakeoverMs: r.TakeoverMs, CancelRequested: r.CancelRequested, CancelWithinMs: r.CancelWithinMs,
 	}
+	// TakeoverMs is how long the run may be without a host before the lessor ends it, or nil for ever. A release sets its own
+	// window for the next host.
 	if r.WindowMs != nil && r.Lease == event.LeaseStateReleased {
 		v.TakeoverMs = r.WindowMs
 	}
 	switch {
+	// The run is queued in its thread, or was skipped.
 	case r.Dispatch.Unheard():
 		v.TakeoverMs = nil // there is nothing to decide before its turn
+	// The run was created for a claim, so the lessor can offer it to hosts.
 	case r.Offered():
 		v.Offer = event.Offer{Thread: r.Thread, Order: r.ClaimOrder(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
 		if r.Dispatch != nil && r.Dispatch.KeepWaiting {
@@ -35,7 +40,8 @@ func LeaseView(r *stored.Run) event.LeaseView {
 	return v
 }
 
-// AgentsView returns the settings of agents as a change for the lessor.
+// AgentsView returns the settings of agents as a change for the lessor. The view is about no run. Ended is set, so that the
+// lessor has no lease to watch for it.
 func AgentsView(s *State) event.LeaseView {
 	return event.LeaseView{Ended: true, Agents: s.Agents.Load(), Level: s.Level()}
 }

@@ -12,9 +12,12 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// How a read gets records that are only in the archive. While a view is open, Badger keeps all data that is removed. So
-// a read pauses before it waits for the bucket: it gives up its view, and so do the other reads of its group. Records
-// never change, so a later view is as good, unless the log was deleted in between.
+// How a read gets records that are only in the archive. There, an ended run is in a pack, which is an object in a bucket. The
+// run's pointer says which blocks of that pack have its records.
+//
+// A read begins with a view, which is a read transaction of Badger. While a view is open, Badger keeps all data that is removed.
+// So a read pauses before it waits for the bucket: it gives up its view, and so do the other reads of its group. Records never
+// change, so a later view is as good, unless the log was deleted in between.
 
 // errNotLocal says that the records must be read from the archive.
 var errNotLocal = errors.New("fsm: the records are only in the archive")
@@ -32,6 +35,7 @@ type ArchiveAccess struct {
 
 // PauseTogether makes the reads a group. Only one goroutine can use them.
 func PauseTogether(runs ...*RunRead) {
+	// Without an archive, no read ever pauses.
 	if len(runs) == 0 || runs[0].State == nil {
 		return
 	}
@@ -66,8 +70,9 @@ func (s *LogRead) Close() {
 	s.Store.Release()
 }
 
-// withView calls f with the read's view, or with a new one if the read has paused. The new one must not show a part of
-// a flush: a deleted run that has lost its pointer and still has its head would look like damage.
+// withView calls f with the read's view, or with a new one if the read has paused. A large flush is written in several
+// transactions, and the new view must not fall between them: a deleted run that has lost its pointer and still has its head
+// would look like damage.
 func (s *LogRead) withView(f func(*stored.View) error) error {
 	if !s.paused {
 		return f(s.View)
@@ -110,10 +115,12 @@ func (s *LogRead) eachArchived(ctx context.Context, from, to event.Offset, f fun
 	s.Pause()
 	for more := true; more && from < to; {
 		block, _, _ := s.Pointer.BlockAt(from)
+		// Wait until the request has memory for a block that is larger than usual. Further down, do so for its decompressed records.
 		if err := memory.Reserve(ctx, memory.Need{Bytes: stored.LargeBytes(block), Remote: true}); err != nil {
 			return err
 		}
 		contents, err := s.State.ReadBlocks(ctx, s.Store, []stored.Block{block})
+		// The pack is missing or has other bytes. If the run has moved to a new pack meanwhile, try again there.
 		if errors.Is(err, event.ErrArchiveDamaged) {
 			if err = s.followPointer(err); err == nil {
 				continue
@@ -137,7 +144,7 @@ func (s *LogRead) eachArchived(ctx context.Context, from, to event.Offset, f fun
 }
 
 // followPointer takes the run's current pointer, because the pack can have been rewritten and deleted since the read
-// began. If the run is still in the same pack, it returns damage.
+// began. If the run is still in the same pack, that pack is really damaged, and the error damage is returned.
 func (s *LogRead) followPointer(damage error) error {
 	value, err := s.State.CurrentPair(stored.LogKey(stored.KeyPointer, s.SID))
 	if err != nil {

@@ -39,14 +39,16 @@ type Cache struct {
 	Threads     simplelru.LRUCache[stored.Fingerprint, stored.ThreadHead]
 	positions   simplelru.LRUCache[stored.Place, stored.Placed]
 
-	// Terminals has the last events of ended runs. They never change, so readers add them without the lock. A reader asks only
-	// for a run whose head it has found, so those of deleted runs can stay.
+	// Terminals has the last events of ended runs. They never change, so readers add them without the state's lock. A reader
+	// looks here only after it has found the run's head, so the entry of a deleted run does no harm.
 	Terminals *memory.Cache[stored.StreamID, []byte]
 	// InterruptTexts has the JSON of interrupts and of their decisions, which each read of their thread returns.
 	InterruptTexts *memory.Cache[InterruptTextKey, InterruptText]
 	Pending        PendingInterrupts
 
-	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
+	// Only the goroutine that applies entries uses these. Unlike the others, each of their values is complete: it includes the
+	// changes that are not flushed yet. used has the hashes of the message and call ids that a run has used, and usedIDs is
+	// their total number.
 	used      simplelru.LRUCache[stored.StreamID, *stored.HashSet[event.IDHash]]
 	usedIDs   int
 	producers simplelru.LRUCache[stored.StreamID, map[event.ProducerID]*stored.Producer]
@@ -54,8 +56,8 @@ type Cache struct {
 	interrupts simplelru.LRUCache[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt]
 }
 
-// InterruptTextKey names an interrupt or its decision in an event. Only a deletion can take such a text away, so the key has
-// the [stored.ThreadHead.Losses] of the thread.
+// InterruptTextKey names an interrupt or its decision in an event. Such a text can only go away when a run of its thread is
+// deleted. [stored.ThreadHead.Losses] changes with each deletion, so older entries are then no longer found.
 type InterruptTextKey struct {
 	Run    stored.StreamID
 	Offset event.Offset

@@ -8,7 +8,10 @@ import (
 )
 
 // A call is a run's request for a child run. It can span several runs, because the child can be resumed and retried.
-// This file finds the run that decides the call's result.
+// This file finds the run that decides the call's result. It also says what follows from a run that did not succeed: whether its
+// cleanup has begun, and whether the interrupts that it resumed open again.
+//
+// Each call has its own thread, and the first child has that thread's id. A run with the status waiting has ended with an interrupt.
 
 // FindCall returns the run that decides the call with that thread. This is the child or, after an interrupt, the run that
 // resumes it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
@@ -54,7 +57,8 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 	}
 }
 
-// findResumingRun is FindCall for a child that has raised an interrupt.
+// findResumingRun follows a call from r through the later runs of its thread, as long as each ends with an interrupt. It returns
+// the first one that does not, or else the last interrupted one. It returns nil if the run that resumed that one is deleted.
 func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
 	t, err := s.FindThread(r.Thread)
 	deleted := false // a run after r is deleted
@@ -74,6 +78,7 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 			return r, r.Ended(), nil
 		}
 	}
+	// A run after the last interrupted one is deleted. If the interrupt is still pending, that run was no part of the call.
 	if deleted && err == nil {
 		if isPending, err := s.hasPendingInterrupt(r, s.LoadInterrupts); !isPending { // the deleted run has resumed the interrupt
 			return nil, true, err
@@ -85,11 +90,13 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 // CleanedUp reports whether a host has got a deferred child of a run that did not succeed. The results of the run's steps can then
 // describe things that are gone. Apply and readers use it, so that they agree.
 func CleanedUp(s *State, r *stored.Run) bool {
+	// Cleanups is the number of deferred children that the run's end has made ready. If fewer still wait, a host has got one.
 	cleanups := r.Dispatch.OrZero().Cleanups
 	return cleanups > 0 && cleanups > len(s.OpenRuns.UnstartedCleanups(r.ID))
 }
 
-// ReopensInterrupts reports whether a run has resumed interrupts and did not succeed. Such interrupts usually open again.
+// ReopensInterrupts reports whether a run has resumed interrupts, which Answers counts, and did not succeed. Such interrupts
+// usually open again.
 func ReopensInterrupts(r *stored.Run) bool {
 	return r.Answers > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
 }

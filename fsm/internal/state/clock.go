@@ -26,6 +26,7 @@ func (s *State) Clock() event.Clock {
 
 // ClockOf returns the log's clock at the entry of mt. It reads no other clock, so Apply can use it.
 func ClockOf(mt *stored.Meta) event.Clock {
+	// Uptime counts only the time during which the cluster had a leader. So the difference changes only between leader terms.
 	return event.Clock{Now: mt.Now, AheadMs: mt.AheadMs, LeapsMs: int64(mt.Now) - mt.Uptime}
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Tasks is the queue of local maintenance that readers request from the flusher. It is kept when a restore restarts the flusher.
+// Tasks is the queue of local maintenance that readers request from the flusher, the goroutine that writes the state to Badger.
+// The queue is kept when a restore restarts the flusher.
 type Tasks chan task
 
 // Offer adds a task. If too many are waiting, it drops the task, and a later reader requests it again.
@@ -26,6 +27,7 @@ func (ts Tasks) Await(ctx context.Context, st *stored.Store, do func() error) er
 		done <- err
 		return err
 	}}
+	// Once the task is sent, queue becomes nil. A nil channel never accepts, so the loop then only waits.
 	for queue := ts; ; {
 		select {
 		case queue <- t:

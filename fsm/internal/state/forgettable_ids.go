@@ -18,6 +18,7 @@ func Forgettable(s *State, id event.RunID, now event.Time) (stored.NameEntry, bo
 	if errors.Is(err, event.ErrRunNotFound) {
 		return n, false, nil
 	}
+	// Sources counts the forks of a log, and CountCalled the open children of a run.
 	if !n.Deleted || s.Active.Meta.ForgetsAt(n.DeletedAt) > now || s.Sources[n.SID] > 0 || s.OpenRuns.CountCalled(id) > 0 {
 		return n, false, err
 	}
@@ -25,12 +26,13 @@ func Forgettable(s *State, id event.RunID, now event.Time) (stored.NameEntry, bo
 	return n, t.Live == 0 && err == nil, err
 }
 
-// MayBeCalledAgain reports whether a host can still repeat the call of a deleted child. Without the id, the child would run a
-// second time.
+// MayBeCalledAgain reports whether a host can still repeat the call that has created a deleted child run. Its id must then stay in
+// use. Otherwise the repeated call would create the child again, and it would run a second time.
 func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, error) {
 	if !event.IsCallThread(event.ThreadID(id)) {
 		return false, nil
 	}
+	// Each run in the caller's thread that is open or waits for a decision can repeat the call.
 	thread := event.CallerThread(event.ThreadID(id))
 	callers, err := retentionCheck{s, s.LoadInterrupts, s.ClockLocked().TimeOfDay()}.unfinished(thread)
 	if err != nil {
@@ -41,6 +43,7 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 	if last != nil && last.Failed() {
 		callers = append(callers, last)
 	}
+	// Only a run whose work began before the child was created can have made the call.
 	for _, r := range callers {
 		if before, err := BeganBefore(s, r.Work(), child); before || err != nil {
 			return true, err
@@ -52,6 +55,7 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 // lastTurn returns the newest run of a thread that a host has seen, or nil if that run is deleted.
 func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 	t, err := s.FindThread(thread)
+	// Go back from the newest position, past the runs that are queued, were skipped, or never got a host.
 	for n := t.Next; n > t.First && t.Next-n <= maxScannedRuns; n-- {
 		if r, err := findAt(s, thread, n-1); r == nil || !IsUnclaimedMessage(r) && !r.Dispatch.Unheard() {
 			return r, err
@@ -89,10 +93,13 @@ func findNamed(s *State, id event.RunID) (*stored.Run, error) {
 	return r, err
 }
 
+// hasForgotten reports whether the cluster has ever forgotten an id. The first time that it does, it leaves cycle 0.
 func hasForgotten(s *State) bool { return s.Active.Meta.Forgetting.Cycle > 0 }
 
 // MayHaveForgotten reports whether the id of a run that was created after a time can be forgotten by now.
 func MayHaveForgotten(s *State, since event.Time) bool {
 	m := &s.Active.Meta
+	// Forgetting a run that was deleted in the present cycle begins a new cycle. So a cycle must have begun since that time, and
+	// ForgetAfterMs must have passed.
 	return hasForgotten(s) && m.Forgetting.CycleBegan >= since && since+event.Time(stored.OrZero(m.Retention.ForgetAfterMs)) <= m.Now
 }

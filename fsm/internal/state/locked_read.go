@@ -11,6 +11,9 @@ import (
 )
 
 // How readers use the state. They look data up under the shared lock, but wait for the disk only without it.
+//
+// Recent changes are in memory, in overlays, until a flush writes them to Badger. A view is a read transaction of Badger, and
+// s.Latest is the one that belongs below the present overlays.
 
 // cacheMiss is the error of a lookup for data that is only in Badger, because a reader must not wait for the disk while it
 // holds the state's lock. [State.Lookup] then reads the data without the lock and repeats the lookup.
@@ -46,7 +49,8 @@ func (s *State) Lookup(f func() error) error {
 		}
 		err = miss.load(miss.view.Txn)
 		s.Mu.RLock()
-		// After a flush, the cache can have newer data, and the pages of the old index of names can be overwritten.
+		// If a flush has replaced the view meanwhile, the loaded data is dropped, and the loop tries again. The cache can have newer
+		// data by now. An error does not count either, because the flush can have overwritten the index that the load has used.
 		current := s.Latest == miss.view
 		if current && err == nil {
 			miss.addToCache()
@@ -73,12 +77,14 @@ func (s *State) Locked(f func() error) error {
 // have the same names as [layers.names].
 func (s *State) RenewView() {
 	var st *stored.Store
+	// Hold keeps the store open. If the machine is closed, there is nothing to renew.
 	if s.Lookup(func() error { st = s.Store; st.Hold(); return nil }) != nil {
 		return
 	}
 	defer st.Release()
 	v := stored.NewStoreView(st)
 	s.Mu.Lock()
+	// Keep the newer of the two views, unless a restore has replaced the store. The other one is then in v, and is retired.
 	if s.Store == st && v.Txn.ReadTs() > s.Latest.Txn.ReadTs() {
 		s.Latest, v = v, s.Latest
 	}
@@ -127,7 +133,8 @@ func (s *State) ViewStored(f func(*stored.View) error) error {
 	return s.StopIfDamaged(f(v))
 }
 
-// CurrentPair returns the value of a key that overlays have as a pair. It is empty if there is none.
+// CurrentPair returns the value of a key that is written with [stored.Overlay.SetPair]: from the overlays, or else from Badger.
+// The value is empty if there is none.
 func (s *State) CurrentPair(key []byte) (value []byte, err error) {
 	var v *stored.View
 	err = s.Locked(func() error {

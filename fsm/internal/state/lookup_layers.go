@@ -5,6 +5,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// Apply writes its changes into the active overlay, which is in memory. A "cut" freezes that overlay, and begins a new one. The
+// flusher then writes the frozen overlay to Badger, and drops it.
+
 // layers contains everything that a lookup searches, the newest first: the changes since the last cut, the changes
 // that the flusher is writing, recently used data, and Badger. A lookup must hold the state's lock, shared or
 // exclusive, until it ends. Otherwise it could replace data that a flush has put into the cache by older data.
@@ -21,7 +24,7 @@ type layers struct {
 	// Latest is a view of what Store has below Frozen and Active. All reads of Badger use it.
 	Latest   *stored.View
 	Flushed  uint64           // applied index of Latest
-	names    stored.NameIndex // of Latest; only the flusher changes it
+	names    stored.NameIndex // proves which runs and threads Latest lacks; only the flusher changes it
 	applying bool             // Apply has the lock: see fetch
 }
 
@@ -33,7 +36,8 @@ func (l *layers) Overlays() []*stored.Overlay {
 	return []*stored.Overlay{l.Active, l.Frozen}
 }
 
-// flushedLog reports whether Badger can have data of the log. For new logs this saves a scan.
+// flushedLog reports whether Badger can have data of a run or stream. It has none if the log was created in an overlay, which
+// saves a scan.
 func (l *layers) flushedLog(s stored.StreamID) bool {
 	for _, o := range l.Overlays() {
 		if o.Changed[s]&stored.ChangeCreated != 0 {
@@ -54,6 +58,7 @@ func (l *layers) Cut() {
 // names comes from [layers.WrittenNames]. The caller must hold the lock exclusively.
 func (l *layers) Drop(names stored.NameIndex) {
 	o := l.Frozen
+	// o.Written is the view that the flusher has opened after it wrote the overlay.
 	l.Latest.Retire()
 	l.Latest, l.names = o.Written, names
 	for id, n := range o.Names {
@@ -83,6 +88,7 @@ func (l *layers) Drop(names stored.NameIndex) {
 		l.Cache.positions.Add(at, p)
 	}
 	l.Cache.Pending.flushed(o)
+	// Live tails will read the flushed records next, so these stay in memory, except those of deleted ("doomed") logs.
 	for s, c := range o.Chunks {
 		l.recent.add(s, c)
 	}
@@ -133,6 +139,7 @@ func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Pr
 			return nil, err
 		}
 	}
+	// Apply the changes of the overlays on top, the older one first. Then compare the number with the count in the log's head.
 	overlays := l.Overlays()
 	for i := len(overlays) - 1; i >= 0; i-- {
 		for id, p := range overlays[i].Producers[r.SID] {

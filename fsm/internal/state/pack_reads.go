@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// The archive keeps ended runs in packs, which are objects in a bucket. A block is a part of a pack that one request reads.
+// This file reads blocks, and tells a damaged archive from one that is only unavailable.
+
 // PackSource reads packs from the archive. If a pack is missing or too short, the error must wrap
 // [event.ErrArchiveDamaged]. All other errors count as [event.ErrArchiveUnavailable].
 type PackSource interface {
@@ -35,6 +38,7 @@ func SourceError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	// The source has classified the error itself. Any other error is included only as text, so that it cannot match ErrDamaged.
 	case !errors.Is(err, stored.ErrDamaged) && (errors.Is(err, event.ErrArchiveDamaged) || errors.Is(err, event.ErrArchiveUnavailable)):
 		return err
 	}
@@ -58,6 +62,7 @@ func (s *State) ReadBlocks(ctx context.Context, st *stored.Store, blocks []store
 		})
 	}
 	readers.Wait()
+	// Report damage only if no read has failed for another reason, such as an unavailable bucket.
 	var worst error
 	for _, err := range errs {
 		if err != nil && (worst == nil || errors.Is(worst, event.ErrArchiveDamaged)) {

@@ -15,16 +15,21 @@ const cachedPending = 100_000
 // Interrupts are the interrupts of any threads.
 type Interrupts = map[stored.InterruptKey]*stored.Interrupt
 
-// PendingInterrupts caches the flushed interrupts that have no decision, so that a list need not scan the others. The first
-// list fills it from its scan, and each flush keeps it up to date.
+// PendingInterrupts caches the interrupts in Badger that have no decision, so that a request for their list need not scan all
+// interrupts. The first such request fills the cache from its scan, and each flush keeps it up to date. It has three states:
+//
+//   - Empty: byKey is nil.
+//   - Filling: a scan runs, and byKey collects the changes of the flushes meanwhile. A nil value marks an interrupt that is no
+//     longer pending.
+//   - Full: byKey has all pending interrupts.
 type PendingInterrupts struct {
 	mu    sync.Mutex
-	byKey Interrupts // nil: nobody has begun to fill it. Until it is full, a nil value marks a decision since the scan's view
+	byKey Interrupts
 	full  bool
 }
 
-// All returns the pending interrupts of the latest view, or nil if the caller must scan that view. If fill is set, the caller
-// must then call [PendingInterrupts.Fill]. The caller must hold the state's lock.
+// All returns the pending interrupts in the latest view of Badger, or nil if the caller must scan that view. If fill is set, the
+// caller must then call [PendingInterrupts.Fill]. The caller must hold the state's lock.
 func (p *PendingInterrupts) All() (all Interrupts, fill bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,6 +85,7 @@ func (p *PendingInterrupts) set(key stored.InterruptKey, i *stored.Interrupt) {
 		p.byKey[key] = &copied
 	case p.full:
 		delete(p.byKey, key)
+	// A scan still runs, and can find the interrupt as pending. The nil value lets Fill remove it.
 	default:
 		p.byKey[key] = nil
 	}

@@ -8,7 +8,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// recentChunks keeps records that are already in Badger, because live tails will ask for them next. Their total size is
+// A chunk has the records that one run or stream got between two flushes. This file keeps recent chunks in memory, and finds
+// a record in them.
+
+// recentChunks keeps records that are already in Badger, because live tails will read them next. Their total size is
 // limited. The oldest are removed first, so the remaining records of a run are always its last ones.
 type recentChunks struct {
 	limit int
@@ -53,6 +56,7 @@ func (r *recentChunks) add(s stored.StreamID, c *stored.Chunk) {
 func (r *recentChunks) dropOldest() {
 	old := r.queue[r.head]
 	r.queue[r.head] = recentChunk{}
+	// The entries before head are used up. When they are more than half of the queue, copy the rest to free them.
 	if r.head++; r.head > len(r.queue)/2 {
 		r.queue, r.head = append([]recentChunk(nil), r.queue[r.head:]...), 0
 	}
@@ -66,6 +70,7 @@ func (r *recentChunks) dropOldest() {
 		delete(r.byRun, old.sid)
 		return
 	}
+	// The dropped elements cannot be set to nil, because readers share the array. So copy the slice from time to time.
 	if run.dropped++; run.dropped > len(run.chunks)/8 {
 		run = runChunks{chunks: slices.Clone(run.chunks)}
 	}
@@ -80,7 +85,7 @@ func (r *recentChunks) remove(s stored.StreamID) { delete(r.byRun, s) }
 // valid without the lock.
 type MemoryChunks struct {
 	flushed []*stored.Chunk
-	frozen  *stored.Chunk // nil if there is none
+	frozen  *stored.Chunk // the records that the flusher is writing; nil if there are none
 	active  stored.Chunk  // a copy, because Apply adds records to the original; empty if there is none
 }
 
@@ -101,6 +106,7 @@ func (m *MemoryChunks) from(tail event.Offset) event.Offset {
 // there.
 func (m *MemoryChunks) at(offset event.Offset) *stored.Chunk {
 	c := &m.active
+	// Starts has one entry for each record of a chunk.
 	if len(c.Starts) == 0 || offset < c.First {
 		c = m.frozen
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// LogRead gives access to a log's records before tail, as of one moment. Records that are deleted later can still be
-// read, unless the read has waited for the archive: see [LogRead.Pause].
+// LogRead gives access to the records of a run or a plain stream, as of one moment. The newest records are in memory (Chunks).
+// The older ones are in Badger (View), or only in the archive. Records that are deleted later can still be read, unless the read
+// has waited for the archive: see [LogRead.Pause].
 type LogRead struct {
 	stored.LogHead
 	Chunks MemoryChunks
@@ -51,6 +52,7 @@ func (s *LogRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 		more = f(r)
 		return more
 	}
+	// First read the records that are not in memory, which end at stored: from Badger, or else from the archive.
 	if stored := min(s.Chunks.from(s.Tail), s.Tail); from < stored {
 		err := s.eachLocal(ctx, from, stored, take)
 		if errors.Is(err, errNotLocal) {
@@ -60,12 +62,14 @@ func (s *LogRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 			return err
 		}
 	}
+	// Then read those in memory, chunk by chunk.
 	for more && next < s.Tail {
 		c := s.Chunks.at(next)
 		if c == nil {
 			break // reported below
 		}
 		for i, end := int(next-c.First), min(c.End(), s.Tail); next < end && more; i++ {
+			// n is the size of the record in bytes, or 0 if it does not decode.
 			r, n := stored.ReadRecord(c.Record(i))
 			if n == 0 {
 				return fmt.Errorf("%w: record %d of log %s in memory", stored.ErrDamaged, next, s.SID)
@@ -94,7 +98,8 @@ func (s *RunRead) EachWhole(ctx context.Context, from event.Offset, f func(event
 	return s.LogRead.eachWhole(ctx, from, s.Unwrapping(f))
 }
 
-// Unwrapping returns a function that gives f bare events.
+// Unwrapping returns a function that gives f bare events. A run that was written through Durable Streams can be "framed": each
+// of its events is wrapped in a numbered record.
 func (s *RunRead) Unwrapping(f func(event.Record) bool) func(event.Record) bool {
 	if !s.Run.Framing.Records {
 		return f

@@ -10,6 +10,10 @@ import (
 
 // This file decides which ended runs are kept. The leader uses it to find runs to purge, and Apply uses it to check them.
 // The caller must hold the state's lock.
+//
+// A run with the status waiting has ended with an interrupt. In a stored interrupt, Asked and AskedBy are the id and the internal
+// id (SID) of that run. Answerer and Answered are the same for the run that resumes it. Internal ids sort in order of creation.
+// A child is a run that another run, its caller, has created. First is the run with which a chain of retries began.
 
 // Retained returns the number of ended runs to which the cluster's retention applies: those without their own retention
 // time.
@@ -26,7 +30,9 @@ func (s *State) Retained() uint64 {
 // its age. Whatever its time is, a run stays while a retry, an interrupt or a caller needs it.
 func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, interrupts interruptReader) (bool, error) {
 	mt := &s.Active.Meta
+	// Interrupts expire by the time of day, which can be behind the log's time.
 	rt, n := &mt.Retention, retentionCheck{s, interrupts, now - event.Time(mt.AheadMs)}
+	// old: the run's time is over. surplus: the cluster has more ended runs than it keeps, and this is one of the oldest.
 	old, surplus := false, false
 	switch {
 	// The run stays: it is open, retention is suspended, or an open retry can need its steps.
@@ -70,7 +76,8 @@ func (l *threadLookup) hasPendingInterrupt(r *stored.Run, interrupts interruptRe
 	return false, err
 }
 
-// retentionCheck decides whether an interrupt or a caller still needs an ended run. The caller must hold the state's lock.
+// retentionCheck decides whether an interrupt, a later run or a caller still needs an ended run. The caller must hold the
+// state's lock.
 type retentionCheck struct {
 	state      *State
 	interrupts interruptReader // of [ThreadsOf] the run
@@ -85,7 +92,8 @@ func ThreadsOf(r *stored.Run) []event.ThreadID {
 	return []event.ThreadID{r.Thread, event.CallerThread(r.Thread)}
 }
 
-// stays reports whether a run must not be purged. If it is old, its own pending interrupts end with it.
+// stays reports whether a run must not be purged, although its time or the number of runs would allow it. old says that its
+// time is over. Then its own pending interrupts do not keep it, and end with it.
 func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 	if needed, err := n.neededByInterrupt(r, !old); needed || err != nil {
 		return true, err
@@ -103,6 +111,7 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 // that resume or retry it. Only its first run has the original input, so r must stay while a later run of the work is open
 // or waits for a decision.
 func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
+	// Only a run that has ended with an interrupt or has failed can be continued.
 	if n.state.Roster.Load().Level < event.LevelChanges || r.Work() != r.ID || r.Status != event.StatusWaiting && !r.Failed() {
 		return false, nil
 	}
@@ -128,6 +137,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 		return false, nil
 	}
 	caller, err := FindCaller(n.state, r)
+	// A caller that has completed needs no result any more.
 	if err != nil || caller != nil && caller.Status == event.StatusCompleted {
 		return false, err
 	}
@@ -189,6 +199,7 @@ func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, e
 			if needed, err := n.isEvidence(r, i); needed || err != nil {
 				return true, err
 			}
+		// r has raised the interrupt itself. While an open run resumes it, r stays even if its time is over.
 		case countOwn || n.isBeingResumed(i):
 			return true, nil
 		}
@@ -303,13 +314,14 @@ func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, er
 	case r.Failed() && interrupted.First() == cmp.Or(r.First(), r.ID):
 		return true, nil
 	}
-	// Until a run completes, an interrupt can repeat an older one.
+	// r is older than the interrupt. The interrupt can repeat an older one, whose tool a failed run may have begun. So r counts if
+	// a run from r on has reopened an interrupt, and no run between them has completed.
 	reopened, completed, err := n.scanBetween(r, interrupted.Ordinal)
 	return reopened && !completed, err
 }
 
-// mayHaveToolResult reports whether a completed run can have the result of an interrupt's tool. Only the first one after
-// the interrupt can, because later ones have found the call as that one has left it.
+// mayHaveToolResult reports whether the completed run r can have the result of an interrupt's tool. Only the first completed run
+// after the interrupt can. A later one has found the tool call in the state in which that first run has left it.
 func (n retentionCheck) mayHaveToolResult(r *stored.Run, i *stored.Interrupt) (bool, error) {
 	interrupted, err := findNamed(n.state, i.Asked)
 	if interrupted == nil || interrupted.Ordinal > r.Ordinal || r.Ordinal-interrupted.Ordinal > maxScannedRuns {

@@ -9,6 +9,9 @@ import (
 // begun. This file finds out what has happened after the run.
 //
 // A forced retry can "pass" later runs that have ended without doing anything: it continues as if they did not exist.
+//
+// A run's Ordinal is its position in the thread. First is the run with which its chain of retries began, or "" if it is no retry.
+// A run is "skipped" if it has ended before its turn, and "unheard" if it is skipped or still queued.
 
 // AfterFailure is what has happened in a thread after a failed run.
 type AfterFailure struct {
@@ -22,6 +25,7 @@ type AfterFailure struct {
 // FindAfterFailure checks the runs whose turn comes after a failed run. Apply and readers use it, so that they agree. isIdle says
 // which runs a new retry may pass, unless their heads show that they have done something. It can be nil.
 func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (after AfterFailure, err error) {
+	// A retry has the turn of the first run of its chain, so the search begins after that run.
 	first := failed
 	after.MovedOn = failed.Dispatch.Passed()
 	if level >= event.LevelEndings {
@@ -35,6 +39,7 @@ func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle fu
 	for n := first.Ordinal + 1; n < t.Next && err == nil && !after.MovedOn; n++ {
 		var r, firstOfRun *stored.Run
 		if r, err = findAt(s, failed.Thread, n); r == nil || err != nil {
+			// r is deleted. That matters only if it came after the failed run.
 			deleted = deleted || n > failed.Ordinal
 			continue
 		}
@@ -63,6 +68,7 @@ func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle fu
 			after.MovedOn = len(after.Passed) > event.MaxPassedRuns
 		case isNewTurn:
 			after.MovedOn = true
+		// r is a message that has only waited behind the failed run. It will run after the retry.
 		case !r.Ended() && after.Waiting == nil:
 			after.Waiting = r
 		}
@@ -70,6 +76,7 @@ func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle fu
 	}
 	// A deleted later run may have been a retry. A new retry would not know the steps that it has finished.
 	after.MovedOn = after.MovedOn || deleted && after.Retry == nil
+	// A retry exists, but later runs would have to be passed as well. So the thread has gone on.
 	after.MovedOn = after.MovedOn || after.Passed != nil && after.Retry != nil
 	return after, err
 }
@@ -108,8 +115,8 @@ func findAt(s *State, thread event.ThreadID, n event.Ordinal) (*stored.Run, erro
 	return s.RunOf(p.SID)
 }
 
-// FindNext returns the run after r in its thread, or nil. Skipped and passed runs do not count. deleted says that it has passed the
-// position of a deleted run.
+// FindNext returns the run after r in its thread, or nil. Skipped and passed runs do not count. deleted says that the search has
+// crossed the position of a deleted run.
 func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) {
 	t, err := s.FindThread(r.Thread)
 	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {

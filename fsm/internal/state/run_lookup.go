@@ -9,8 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// runLookup finds runs by their names, and the data that belongs to them. Apply and all readers use it, under the lock
-// that [layers] requires.
+// runLookup finds runs by their ids, and the data that belongs to them. A run's id is its "name", which leads to its internal
+// stream id, and that to its head. Each lookup searches the overlays with the unflushed changes, then the cache, and then Badger.
+// Apply and all readers use it, under the lock that [layers] requires.
 type runLookup struct {
 	*layers
 }
@@ -44,6 +45,7 @@ func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
 	}
 	n, ok := l.Cache.names.Get(id)
 	if !ok {
+		// The index of names can usually prove that an id is unused, without a read of Badger.
 		if l.names.Lacks(stored.NameKey(id)) {
 			return stored.NameEntry{}, event.ErrRunNotFound
 		}
@@ -55,6 +57,7 @@ func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
 	return usedName(n)
 }
 
+// usedName turns the zero entry, which stands for an unused or forgotten id, into ErrRunNotFound.
 func usedName(n stored.NameEntry) (stored.NameEntry, error) {
 	if n == (stored.NameEntry{}) {
 		return n, event.ErrRunNotFound
@@ -98,7 +101,8 @@ func (l *runLookup) MemoryRun(s stored.StreamID) (*stored.Run, bool) {
 	return l.Cache.runs.Get(s)
 }
 
-// UsedIDs returns all ids that the run has used. Only the FSM goroutine can call it.
+// UsedIDs returns the hashes of the ids, such as those of messages and tool calls, that the run's events have used. The grammar
+// needs them. Only the goroutine that applies entries can call it.
 func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[event.IDHash], error) {
 	if ids, ok := l.Cache.used.Get(r.SID); ok {
 		return ids, nil
@@ -115,6 +119,7 @@ func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[event.IDHash], error
 			ids.Add(h)
 		}
 	}
+	// Compare the ids with the count and the checksum in the run's head, so that a lost one is noticed.
 	if err := stored.ProveUsed(r, ids); err != nil {
 		return nil, err
 	}

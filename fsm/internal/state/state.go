@@ -14,8 +14,9 @@ import (
 // State is the result of the log up to one entry. Apply changes it between two entries. Readers take references at one
 // moment under Mu, and then read without it: see [State.ReadRun] and [State.HoldStore].
 type State struct {
-	// Mu protects the fields below. Apply holds it while it applies one entry. The flusher holds it for a cut and when
-	// it drops a frozen overlay. Readers hold it shared while they take references.
+	// Mu protects the fields below. Apply holds it while it applies one entry, whose changes go into an overlay in memory. The
+	// flusher holds it when it freezes that overlay (a "cut"), and when it drops the overlay after writing it to Badger. Readers
+	// hold it shared while they take references.
 	Mu      sync.RWMutex
 	Changed sync.Cond // on Mu: the frozen overlay was dropped, or the machine stops
 	Stopped error     // why the machine accepts no more entries
@@ -42,7 +43,9 @@ type State struct {
 	Roster     atomic.Pointer[event.Roster] // written under Mu
 	Agents     atomic.Pointer[event.Agents] // written under Mu
 
-	Deletions atomic.Uint64 // see fsm.Machine.Deletions; Apply never reads it
+	// Deletions changes whenever deleted content may have reached this node's files: see fsm.Machine.Deletions. It is local to
+	// the node, so Apply never reads it.
+	Deletions atomic.Uint64
 
 	appliedAt time.Time // when the last entry was applied, by this node's clock
 
@@ -85,6 +88,7 @@ func (s *State) Adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.SetRoster(res.Roster)
 	s.Agents.Store(res.Agents)
 	s.appliedAt = time.Now()
+	// The files of a state that is not empty can have deleted content, so an erasure must look at them.
 	if res.Meta.Index > 0 {
 		s.Deletions.Add(1)
 	}
@@ -96,7 +100,8 @@ func (s *State) SetRoster(r *event.Roster) {
 	s.OpenRuns.SetLevel(r.Level)
 }
 
-// Change calls apply, which applies one entry. Meanwhile, lookups wait for the disk. The caller must hold Mu exclusively.
+// Change calls apply, which applies one entry. During that call, a lookup that misses the cache reads Badger directly. At other
+// times it returns a [cacheMiss]. The caller must hold Mu exclusively.
 func (s *State) Change(apply func()) {
 	s.applying = true
 	apply()

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// This file finds plain streams, which are the Durable Streams that are no runs, and reads their records. A stream can be a fork:
+// its first records are then in the log of its source, which is another stream or a run.
+
 // streamLookup finds plain streams by their names. Apply and all readers use it, under the lock that [layers] requires.
 type streamLookup struct {
 	*layers
@@ -144,7 +147,9 @@ func (s *State) partsOf(logs []logRange, of *stored.Stream) streamRead {
 		part.plain = !logs[i].ofRun
 		r.parts = append(r.parts, part)
 	}
-	if logs[0].ofRun { // only the first part can be a run, which can be archived
+	// Only the first part can be a run, and only a run can be archived. While that part waits for the bucket, all parts must give
+	// up their views of Badger. So they form a group: see [LogRead.Pause].
+	if logs[0].ofRun {
 		var group []*LogRead
 		for i := range r.parts {
 			group = append(group, &r.parts[i].LogRead)
@@ -164,6 +169,8 @@ type logRange struct {
 // logsOf returns the logs that a stream reads, in order of offset. They do not have to be from one moment: the offset
 // at which a fork leaves its source never changes, and the source exists as long as the fork.
 func (s *State) logsOf(of *stored.Stream) (logs []logRange, err error) {
+	// Go from the stream up through its sources. b says where the present log left its source. For example, if C left B at 10
+	// and B left A at 4, then C reads A up to 4, B from 4 to 10, and its own log from 10.
 	log, b, ofRun := of.LogHead, of.Fork, false
 	for b != nil {
 		logs = append(logs, logRange{b.At, ofRun, log})

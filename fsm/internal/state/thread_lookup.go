@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// threadLookup finds the data of threads: their heads, the positions of their runs, and interrupts. Apply and all readers
-// use it, under the lock that [layers] requires.
+// threadLookup finds the data of threads: their heads, the positions of their runs (stored as "places"), and interrupts. Each
+// lookup searches the overlays with the unflushed changes, then the cache, and then Badger. Apply and all readers use it, under
+// the lock that [layers] requires.
 type threadLookup struct {
 	*layers
 }
@@ -27,6 +28,7 @@ func (l *threadLookup) FindHead(fp stored.Fingerprint) (stored.ThreadHead, error
 		return t, nil
 	}
 	names := l.names
+	// The index of names can usually prove that a thread does not exist, without a read of Badger.
 	if names.Lacks(stored.ThreadHeadKey(fp)) {
 		return stored.ThreadHead{}, nil
 	}
@@ -92,6 +94,7 @@ func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (
 		if err != nil {
 			return nil, err
 		}
+		// Apply the changes of the overlays on top, the older one first.
 		overlays := l.Overlays()
 		for n := len(overlays) - 1; n >= 0; n-- {
 			overlays[n].InterruptsOf(thread, all)
@@ -135,7 +138,7 @@ func CompareInterrupts(a, b *stored.Interrupt) int {
 	return cmp.Or(slices.Compare(b.AskedBy[:], a.AskedBy[:]), cmp.Compare(a.Index, b.Index))
 }
 
-// StatusAt returns the status that readers see.
+// StatusAt returns the status of an interrupt as readers see it. An expired interrupt is still stored as pending.
 func StatusAt(i *stored.Interrupt, now event.Time) event.InterruptStatus {
 	if i.Status == event.InterruptPending && i.Terms.Expired(now) {
 		return event.InterruptExpired

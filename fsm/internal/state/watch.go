@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file wakes the readers that wait for a change. A "follower" is such a reader, for example a live tail, and not a follower
+// in Raft. It can watch a run, and under special names also a thread, a stream, a lock and more: see [WatchedLock].
+
 // Watch wakes a follower of one run. The signal contains no data, and the follower reads from its own offset. So a
 // missed or repeated signal does no harm. Create the watch before you read.
 type Watch struct {
@@ -100,6 +103,7 @@ func (ws *Watches) remove(w *Watch) {
 	if w.position < 0 {
 		return // it was already closed
 	}
+	// Move the last watch into the gap.
 	last := len(t.watches) - 1
 	t.watches[w.position] = t.watches[last]
 	t.watches[w.position].position = w.position
@@ -130,8 +134,8 @@ type ThreadRun struct {
 	Run    event.RunID
 }
 
-// stepRecordDelay is how long a step record waits for an event with which it can go to the readers. They do not get its
-// content, but a write to each of them would cost more than the step itself.
+// stepRecordDelay is how long a step record waits for another event, so that both go to the readers together. Readers do not
+// get its content, and a separate write to each of them would cost more than the step itself.
 const stepRecordDelay = 100 * time.Millisecond
 
 // Wake wakes the watches of the list.
@@ -205,6 +209,7 @@ func (ws *Watches) changed(t *topic) {
 		}
 		return
 	}
+	// If a goroutine is already waking this topic, again makes it do one more round.
 	if t.again = true; !t.waking {
 		t.waking = true
 		ws.wakers.Go(func() { ws.wakeInGroups(t) })
@@ -253,9 +258,10 @@ func (ws *Watches) wakeInGroups(t *topic) {
 	}
 }
 
+// wakeGroup signals some watches. It waits until each follower has called [Watch.C] or [Watch.Close], or groupTime is over.
 func wakeGroup(some []*Watch, limit *time.Timer) {
 	g := &group{done: make(chan struct{}, 1)}
-	g.busy.Store(1) // this function, until all are woken
+	g.busy.Store(1) // counts this function too, so that the group is not done before all are signalled
 	for _, w := range some {
 		g.busy.Add(1)
 		if !w.group.CompareAndSwap(nil, g) { // its follower is still busy with an earlier change
@@ -307,4 +313,5 @@ const (
 	WatchedSubscriptions event.RunID = "\x04"
 )
 
+// isThread reports whether the name comes from [WatchedThread].
 func isThread(id event.RunID) bool { return len(id) > 0 && id[0] == 1 }
