@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Schedules has all schedules in memory, by id and by their next time. The zero value has none. schedule.go has the stored form.
+// Schedules has all schedules in memory, by id and by their next time. The zero value has none. schedule_codec.go has the stored form.
 type Schedules struct {
 	byID   []*listedSchedule // sorted
 	byTime scheduleHeap
