@@ -23,6 +23,7 @@ func (h *Host) cancel(ctx context.Context, s *session) error {
 	// that comes after the cancel is not stopped.
 	s.gate.Lock()
 	defer s.gate.Unlock()
+	// If the turn runs on this host, stop it directly. The loop below stops it through the log, which reaches any host.
 	if t := s.currentTurn(); t != nil {
 		t.stop()
 	}
@@ -92,16 +93,28 @@ func (h *Host) afterStop(ctx context.Context, s *session) {
 	}
 }
 
-// closeStaleInterrupts closes the pending interrupts of turns that have ended. For example, a user allows a tool call, and then
-// stops the turn. The run that resumed the interrupt has not succeeded, so the cluster makes the interrupt pending again, although
-// nobody waits for it. The host closes it with a run that resumes it and succeeds at once. The caller holds s.gate.
+// closeStaleInterrupts closes the pending interrupts of turns that have ended. The caller holds s.gate. For example:
+//
+//  1. Run A ends with an interrupt that asks for permission for a tool call.
+//  2. The user allows the call, and run B resumes the interrupt.
+//  3. The user stops the turn, so B ends as cancelled. B has not succeeded, so the cluster makes the interrupt pending again,
+//     although nobody waits for it.
+//  4. This function writes the closing run C, which resumes the interrupt and succeeds at once.
+//  5. The newest run is now a success, but readers must still see that the turn was stopped. So it also writes an empty run D,
+//     which ends as cancelled.
 func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threadState) error {
+	// open is the interrupt for which the current turn really waits, if there is one. It must stay pending.
 	open, _ := state.openInterrupt(s)
+	// parent is always the newest run of the thread, so that each run written here continues the one before.
 	parent := state.newest()
+	// q is a pending interrupt.
 	for _, q := range state.pending() {
 		if q.InterruptID == open.InterruptID {
 			continue
 		}
+		// Write the closing run (C), whose run id is id. Each host derives the same id, so the run is written only once.
+		// WholeRun builds all events of a run, from RUN_STARTED to RUN_FINISHED. Its boolean says whether the run ends as
+		// cancelled, so false makes this run succeed. writeWhole stores these events in one append.
 		id := hashedRun(s.id, "closed-", q.InterruptID)
 		input, results, stopped, err := closingContent(ctx, h.cfg.Client, s.id, id, q)
 		if err == nil {
@@ -110,8 +123,9 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 		if errors.Is(err, event.ErrInterruptNotPending) {
 			continue // a client has decided meanwhile, and that run will end as cancelled
 		}
-		// The closing run has succeeded, and is now the newest run of the thread. If the newest run before it was the stopped one,
-		// readers must still see the stop. So an empty run follows that ends as cancelled.
+		// The closing run is now the newest one, so it becomes the parent of the next run (parent = id). state is from before
+		// these writes. If its last run is the stopped one (B), write the empty run (D). D has the closing run as its parent
+		// and no input, and true makes it end as cancelled. parent then holds the id of D.
 		if parent = id; err == nil && stopped != "" && stopped == state.last().RunID {
 			parent = hashedRun(s.id, "stopped-", q.InterruptID)
 			err = writeWhole(ctx, h.cfg.Client, parent, translation.WholeRun(s.id, parent, id, nil, true))
@@ -123,25 +137,30 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 	return nil
 }
 
-// closingContent returns the content of the run that closes an interrupt. input repeats the user's decision, or says "cancelled"
-// if there was none. If the run that resumed the interrupt was cancelled, stopped is that run, and results has a result for each
-// tool call of the turn that still lacks one.
+// closingContent returns the content of the run with this id, which closes the interrupt q. input repeats the user's decision, or
+// says "cancelled" if there was none. If the run that resumed the interrupt was cancelled, stopped is that run, and results has a
+// result for each tool call of the turn that still lacks one.
 func closingContent(ctx context.Context, c *client.Client, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
+	// runs begins with the first run of the interrupt's turn, and ends with the newest run of the thread.
 	runs, at, err := runsAround(ctx, c, thread, q.RunID, endsTurn)
 	if err != nil {
 		return nil, nil, "", err
 	}
 	status, payload := "cancelled", json.RawMessage(nil)
-	// runs[at] has raised the interrupt. The next run after it that is not the host's own bookkeeping may have resumed it.
+	// runs[at] has raised the interrupt. The next run after it may have resumed it. Bookkeeping runs do not count: the host has
+	// written those for its own needs, such as closing another interrupt.
 	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isBookkeeping(r) }); next >= 0 {
 		resuming := runs[at+1+next]
 		in, _ := inputOf(ctx, c, resuming.RunID) // without the input, the interrupt is closed as cancelled
+		// AnswerTo looks for the decision on q in that run's input. ok is false if the run has not resumed q.
 		givenStatus, givenPayload, ok := in.AnswerTo(q.InterruptID)
 		if ok {
 			status, payload = givenStatus, givenPayload
 		}
 		if ok && resuming.Status == event.StatusCancelled {
-			// Read the events of the turn, up to and including the resuming run, to learn which tool calls have no result.
+			// A Scribe normally translates the agent's updates into events, and tracks the turn's tool calls while doing so. Here
+			// only the tracking is needed. Recall feeds it the stored events of the turn, up to and including the resuming run.
+			// Interrupt then returns a result event for each tool call that has none. The 1 is the epoch of the closing run.
 			scribe := translation.NewScribe(id, 1)
 			for _, run := range runs[:at+2+next] {
 				if err := eachEvent(ctx, c, run, scribe.Recall); err != nil {

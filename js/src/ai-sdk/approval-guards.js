@@ -52,6 +52,7 @@ export async function withRealApprovals(messages, runId, readHistory, needsResum
   const isReal = (/** @type {any} */ { approvalId }) => {
     const requests = parts.filter((part) => part.type === "tool-approval-request" && part.approvalId === approvalId);
     const call = parts.findLast((part) => part.type === "tool-call" && part.toolCallId === requests[0]?.toolCallId);
+    // `asSent` removes the suffix, such as `--2`, that a transcript adds to a reused call id.
     const isAboutCall = (/** @type {any} */ { interrupt }) =>
       call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
     const relevantInterrupts = history.interrupts.filter(

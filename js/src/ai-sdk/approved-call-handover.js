@@ -1,6 +1,10 @@
 // Hands the tool calls that a person has approved to the AI SDK. The SDK finds such a call in its model messages, as
 // three parts: the call, the approval request and the approval response. It executes the call only if that response is
 // in the last message. The functions here find these parts, check them, and restore what the approver saw.
+//
+// `approved` (approved-call-checks.js) tracks these calls for the whole run. Its `reject` and `checkGiven` fail the
+// run, even if the agent catches the error. After `expect(call)`, the run also fails if it ends without that call's
+// result.
 import { resultEvent } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
@@ -94,6 +98,7 @@ export function isExecutedElsewhere(tool, messages, { interrupt }) {
  */
 export function inputsOf(call) {
   const sent = tryParseJson(call.arguments) ?? {};
+  // `markOf` reads `metadata["ai-sdk"]`, in which the interrupt has stored the input.
   const { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
   return { input, inputSchemaInput };
 }

@@ -67,6 +67,7 @@ export class BranchRewrite {
     );
     const withReplyId = (/** @type {any} */ source) => {
       if (source.role === "tool") return source;
+      // `answer`, in `metadata["ai-sdk"]`, stores the id of the UI message to which this message belongs.
       return { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } };
     };
     return [...sources.map(withReplyId), ...denied.flatMap(resultOf)];

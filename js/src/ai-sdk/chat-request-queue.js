@@ -93,6 +93,7 @@ export class ChatRequests {
    */
   constructor(log, chatId) {
     this.#log = log;
+    // `inCluster` adds the tenant's prefix.
     this.threadId = log._tenant.inCluster(chatId);
     this.takes = new TakeFinder(log._nodes);
     this.loaded = new LoadedHistory(log._nodes);
@@ -291,6 +292,7 @@ export class ChatRequests {
       const reply = await unlessOver(begun);
       if (reply && earlier.length > 0) await unlessOver(this.#followTake(reply, over.signal));
       // The chat must have the history before the reply when the first chunk arrives.
+      // A reply `isSilent` if this request has nothing to stream for it. See `#followTake`.
       if (reply?.runId && !reply.isSilent && !isShown) await unlessOver(this.#refreshWatchers());
       over.signal.throwIfAborted();
       if (reply) {
@@ -351,6 +353,7 @@ export class ChatRequests {
    * @param {Request} request
    */
   #markStreamed({ begun }) {
+    // A watcher joins only the runs that are not in its set `streamed`.
     for (const watcher of this.watchers)
       begun.then(
         (reply) => reply?.runId && watcher.streamed.add(reply.runId),

@@ -109,11 +109,13 @@ export async function cancel(log, runId, signal) {
  * @param {AskOptions} options
  */
 async function ask(log, { chatId, body, asking, signal }, input, options) {
+  // `askAsAllowed` is `ask`, but it leaves out an `onBusy` that the frontend's ticket does not allow.
   const { runId } = await askAsAllowed(
     log,
     { ...input, forwardedProps: body },
     { ...asking, signal, threadId: chatId, onBusy: "reject", ...options },
   );
+  // `inCluster` adds the tenant's prefix.
   return log._tenant.inCluster(runId);
 }
 
@@ -131,8 +133,8 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
     earlier: messages.slice(0, -1),
     oldChat,
     endIn: (logged) => endIn?.(logged),
-    // Compares the last message with its copy in the queue. The mark `answerId` is the id that was chosen for the
-    // reply.
+    // Compares the last message with its copy in the queue. `answerId`, in the copy's `metadata["ai-sdk"]`, is the id
+    // that was chosen for the reply.
     compare(queued) {
       if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
       return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
@@ -201,6 +203,9 @@ function editQueued(log, request, thread, { unqueued }) {
  * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>}
  */
 async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
+  // In the plan, `parent` is the branch to continue (a `BranchRewrite`), `before` has the messages that stay, and
+  // `added` the new ones. `results` has the frontend's tool outputs, and `dismissed` the interrupts to cancel.
+  // `replaces` says that the newest branch loses turns, as after an edit.
   const { asking, shown = [] } = request;
   const row = before.at(-1);
   // `parent.to` returns the input that turns the branch into this conversation. It has a `branchPoint` if logged
@@ -234,6 +239,7 @@ function withRowVersion(messages, { cursor }) {
   if (!last) return messages;
   return [
     ...messages.slice(0, -1),
+    // `ordinalOf` reads that number from the thread's cursor.
     { ...last, metadata: { ...last.metadata, ...marked({ ...markOf(last), rowVersion: ordinalOf(cursor) }) } },
   ];
 }

@@ -3,6 +3,9 @@
 //
 // The SDK gets texts live, as stream parts. But it starts a tool as soon as it gets the tool call, and a tool must not
 // run for a reply that a crash could still lose. So tool calls are buffered until the step record is stored.
+//
+// `loop` (invoke-state.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
+// of a step's function: it streams the text to the log, and collects the events and the tokens for the step record.
 import { markOf } from "../conversation/rejected-attachments.js";
 import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 import { unlessAborted } from "../platform/timers.js";
@@ -113,6 +116,7 @@ class ModelCall {
   /** Runs the step, and gives the SDK the parts that it lacks: the buffered ones, or all parts of a stored reply. */
   async #sendReply() {
     const { parts, calls } = await this.#runStep();
+    // The loop compares a repaired or parsed tool call with the one in `lastReply`.
     this.#loop.lastReply = this.#liveReply ?? { parts, calls };
     if (!this.#calledProvider) this.#openSdkStream({});
     for (const part of this.#calledProvider ? this.#bufferedParts : parts) this.#enqueue(part);
@@ -120,12 +124,15 @@ class ModelCall {
 
   /** Returns the reply of the next model step. It skips the failures that earlier hosts have stored. */
   async #runStep() {
+    // The tool results that no tool has returned, such as denials, must be in the log before the next reply.
     await this.#loop.resultsStored;
     const tokens = (/** @type {Recorded} */ { parts = [] }) =>
       parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
     for (;;) {
       try {
         return await this.#loop.steps.model((attempt) => this.#callProvider(attempt), {
+          // `recall` restores a stored reply on a later host. `streams` says that the SDK's callbacks see the reply
+          // before the step ends. They do not run during a replay, so a later host need not repeat their steps.
           recall,
           streams: true,
           usageOf: tokens,

@@ -15,29 +15,38 @@ import { outputMetadata } from "./event-metadata.js";
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
+  // `loop` is the state of one `invoke`. `steps` (agent-loop-steps.js) runs its steps, and `steps.signal` aborts when
+  // the loop must end.
   const { steps } = loop;
   const { toolTimeoutMs: timeoutMs } = steps;
   const settings = {
     repeat,
     timeoutMs,
+    // A running tool times out when the loop ends.
     endsWith: steps.signal,
     exact: tool.toModelOutput !== undefined,
+    // `metadata` returns the metadata of the result event. With `watch`, the record stores what the tool changes in the
+    // SDK's context objects.
     metadata: outputMetadata,
     watch: { context: loop.context, tool: name },
   };
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     const { toolCallId } = options;
+    // This step stores the call's result. `executed` keeps the loop from storing it again when the SDK reports it.
     loop.executed.add(toolCallId);
-    // Without timeouts for single tools, an abort of this signal means that the whole loop ends.
+    // Without timeouts for single tools (`limitsTools`), an abort of the SDK's AbortSignal means that the whole loop
+    // ends. `endWith` makes `steps.signal` abort with it.
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
     const earlierOutcome = steps.reuse(toolCallId); // this run may have executed an approved call already
     if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
+    // If the approver has edited the call's input, `edit` has the events that write the new input to the log.
     const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
     return steps
       .tool(
         toolCallId,
         (attempt) => {
-          // The schema of the tool can have changed the input. The log gets what the tool gets.
+          // The schema of the tool can have changed the input. The log gets what the tool gets: `changeOf` returns the
+          // events that write the call again, or none if the input is the same.
           const json = jsonOf(input);
           if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
           const { step } = attempt;

@@ -51,6 +51,7 @@ export class EditedCalls {
       } else if (due.includes(call)) {
         // An obstacle matters only for a call that has still to run.
         const decision = `The decision about the interrupt ${call.interrupt.id}`;
+        // `rejectEdit` fails the run, even if the agent catches the error.
         throw this.#approved.rejectEdit(`${decision} has editedArgs, ${obstacle}`);
       }
     }
@@ -127,6 +128,7 @@ async function validated(schema, value) {
 function editEvents({ id, name, editedArgs }, toolCallId, input, { messages }) {
   const logged = callIn(messages, id);
   const caller = messages.find(({ toolCalls }) => toolCalls?.includes(logged));
+  // `edited`, in `metadata["ai-sdk"]`, tells readers that this call replaces the input of the earlier one.
   const metadata = { ...logged?.metadata, ...marked({ ...markOf(logged), edited: true }) };
   const args = jsonOf(input) ?? editedArgs;
   return callEvents({ parentMessageId: caller?.id, toolCallId, toolCallName: name, args, metadata });

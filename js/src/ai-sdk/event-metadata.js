@@ -1,5 +1,10 @@
-// Messages of the AI SDK have details for which AG-UI has no fields. Events carry them in `metadata["ai-sdk"]`, which
-// is called the mark. So the SDK's messages can be built again from the log.
+// Messages of the AI SDK have details for which AG-UI has no fields. Events carry them in `metadata["ai-sdk"]`, so the
+// SDK's messages can be built again from the log. This folder calls that object the "mark" of an event. For example,
+// `{ step: "run1-1-2", index: 0 }` marks the first part of one model call's reply. `marked` writes a mark, and `markOf`
+// reads it. This file also has the conventions for the metadata of tool results.
+//
+// A "row" is a UI message that an app has saved in its own database table. The app keeps the save with the highest
+// version (saved-reply.js), and can copy a row back into the log after retention has purged it (history-import.js).
 import { tryParseJson } from "../json.js";
 
 /**
@@ -11,8 +16,10 @@ import { tryParseJson } from "../json.js";
  * @property {any} [citations] of a text
  * @property {boolean} [providerExecuted] of a call
  * @property {boolean} [dynamic] of a call
- * @property {boolean} [parsed] of a call that starts again with the input that its schema has made
- * @property {boolean} [edited] of a call that starts again with the input of its approver
+ * @property {boolean} [parsed] of a tool call that is written a second time, with its input as the tool's schema has
+ *   converted it
+ * @property {boolean} [edited] of a tool call that is written a second time, with its input as the approver has edited
+ *   it
  * @property {string} [title] of a call
  * @property {unknown} [toolMetadata] of a call
  * @property {string} [signature] of an interrupt: the SDK has signed the approval request
@@ -21,8 +28,8 @@ import { tryParseJson } from "../json.js";
  * @property {string} [id] of a data part
  * @property {string} [answer] the id of the UI message, if a frontend has sent this part of a reply
  * @property {string} [answerId] of a user message: the id that an app has chosen for its reply
- * @property {number} [rowVersion] of the last message that was copied from a row: the highest version that this row can
- *   have
+ * @property {number} [rowVersion] of the last message that was copied from a row: an upper bound for the version that
+ *   the app has saved. Later versions of the reply count on from it, so that the app's table accepts them
  * @property {unknown} [metadata] of the UI message
  */
 
@@ -50,8 +57,9 @@ export function withoutItemIds(providerMetadata) {
 }
 
 /**
- * Reports whether the content of an activity is a part of a UI message. The durable fetch stores sources and files
- * without a mark.
+ * Reports whether the content of an activity is a part of a UI message. This adapter gives such an activity a mark with
+ * `step`. The durable fetch, which records the requests of any model library, stores sources and files without a mark.
+ * Those are recognized by their type.
  * @param {any} activity
  */
 export const isPart = (activity) =>

@@ -1,4 +1,8 @@
 // Converts UI messages of the AI SDK into AG-UI messages, for the input of a run. to-ui-messages.js does the reverse.
+//
+// The details for which AG-UI has no fields go into `metadata["ai-sdk"]`. That object is called the mark, and `marked`
+// wraps it as metadata. In a mark, `answerId` is the id that an app has chosen for the reply to a user message, and
+// `answer` is the id of the reply to which a part belongs.
 import { resultEvent } from "../events.js";
 import { marked, outputMetadata } from "./event-metadata.js";
 import { chosenReplyIds } from "./to-ui-messages.js";

@@ -249,6 +249,7 @@ const gistOf = ({ role, parts }) => ({
   calls: parts
     .filter(({ toolCallId }) => toolCallId !== undefined)
     .map(({ toolCallId, input, output }) => ({
+      // Without the suffix, such as `--2`, that a transcript adds to a reused id.
       id: asSent(toolCallId),
       input: JSON.stringify(input),
       output: JSON.stringify(output),

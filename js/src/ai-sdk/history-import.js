@@ -69,6 +69,7 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
 async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const { branch } = rewrite;
   if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
+  // `rewrite.to` writes nothing. It says where a run must attach so that the conversation has only these messages.
   const { branchPoint } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
   if (branchPoint && "newBranch" in branchPoint) return [];
   // Read the branch as a model gets it, to find the summary that applies. One that an edit has copied does not apply.

@@ -93,6 +93,7 @@ export class AgentLoop {
     const before = normalizeInput(original?.input.trim() || "{}");
     const after = normalizeInput(input);
     if (!original || (original.toolName === toolName && before === after)) return [];
+    // The "mark" is the call's `metadata["ai-sdk"]`, with the SDK's details for which AG-UI has no fields.
     const mark = {
       ...markOf(calls[toolCallId]),
       dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined,
@@ -130,6 +131,7 @@ export class AgentLoop {
     }
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
+    // `note` adds something to the run's terminal event.
     for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: withNeeds(interrupt, this.#needs) });
   }
 

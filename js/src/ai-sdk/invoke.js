@@ -7,6 +7,10 @@
 //
 // `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
 // on its old path.
+//
+// `loop` (invoke-state.js) is the state of this `invoke`, and `loop.scope` is the code that has called it: the agent,
+// or the function of a step. `runSteps.approved` tracks the approved calls, and fails the run if one is skipped or
+// changed.
 import { withoutOverruledDenials } from "../cluster/history.js";
 import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
@@ -62,6 +66,7 @@ export async function invoke(run, agent, given = {}) {
   checkAgent(agent);
   rejectMistakes("invoke of the AI SDK", given);
   rejectUnrecordedOptions(options);
+  // If the run has stopped, `ready` rejects with the reason, or never settles.
   if (loop.scope.isStopped) await loop.scope.ready();
 
   // Allow one `invoke` at a time. `runSteps` is the internal object behind all steps of the run.
@@ -69,6 +74,7 @@ export async function invoke(run, agent, given = {}) {
   if (invoking.has(runSteps))
     throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
   invoking.add(runSteps);
+  // The SDK works between its steps. Until `releaseRun` is called, the host does not release the run as idle.
   const releaseRun = loop.scope.keepRun();
   try {
     await loop.scope.ready();
@@ -92,6 +98,7 @@ export async function invoke(run, agent, given = {}) {
 
     // Without messages from the program, the prompt is the history of the run.
     if (options.messages === undefined && options.prompt === undefined) {
+      // A failed run can have stored a denial for a call that this run approves. That denial is left out.
       const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
       // An earlier `invoke` of this run can have taken messages from the inbox.
       const conversation = { messages: [...messages, ...steering.taken], interrupts };
@@ -121,6 +128,7 @@ export async function invoke(run, agent, given = {}) {
       loop.steps.approvedIds = new Set(approved.map((call) => idIn(messages, call)));
       // The SDK sees an approval only in the last message. So later messages are withheld until the next model call.
       const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
+      // `steering` puts its `withheld` messages into the prompt of that call.
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.withheld = messages.splice(end);
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
@@ -135,6 +143,8 @@ export async function invoke(run, agent, given = {}) {
       const edited = await edits.apply(settings, approved, due);
       return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, history, steering));
     });
+    // `follow` reads the SDK's stream to its end. If it throws, `run` stores that, so a new host fails at the same
+    // point.
     await loop.steps.run(() => loop.follow(result.fullStream));
     // If the agent returns the SDK's result object, the run stores its output or text instead.
     loop.scope.answerWith(result, () => {
@@ -270,6 +280,7 @@ function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   loop.tools = tools;
   loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined; // `prepareCall` can set them
   trackContexts(loop, options);
+  // If an earlier run resumed the same interrupt, apply what its finished tools have changed in the context objects.
   loop.scope.restoreEarlier(loop.context);
   const repair = repairToolCall && durableRepair(loop, repairToolCall);
   const wrapTool = (/** @type {[string, any]} */ [name, tool]) => [

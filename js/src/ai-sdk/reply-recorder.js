@@ -3,6 +3,10 @@
 //
 // AG-UI has no fields for some details of the SDK's parts, such as their order and provider metadata. Events carry
 // those in a "mark", which is `metadata["ai-sdk"]` (event-metadata.js).
+//
+// The recorder writes through the step's `Attempt`. `say` streams text to readers at once, and `endWith` sets the
+// metadata of that message's END event. `emit` buffers events until the step record is stored, and `emitted` counts
+// them.
 import { callEvents, resultEvent } from "../events.js";
 import { withTexts } from "../records/text-deduplication.js";
 import { toBase64 } from "../value-codec.js";

@@ -72,6 +72,7 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     messages: [last],
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
+    // `oldChat` returns the messages that an empty thread imports. `shown`, above, is the frontend's own list.
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
     // Checks the request against the log. With `fromTable`, it also merges the missing rows into the conversation.
     async edit(logged, thread, rewrite) {

@@ -58,6 +58,7 @@ export async function chatResponse(log, posted, options = {}) {
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);
+    // `relay` only streams the reply of the run that `send` has created.
     return responseOf(await new ChatRequests(log, request.chatId).relay(reply), hide);
   } catch (error) {
     if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
@@ -84,6 +85,7 @@ export async function resumeResponse(log, id, options) {
   };
   return inChat(log, id, { waitMs, signal }, (thread) => {
     const conversation = new ChatRequests(log, id);
+    // `lacks` names a reply that the frontend is missing. `replay` streams that one, and `resume` the newest.
     return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);
   }).then(respond, (error) => unavailable(error, waitMs));
 }
@@ -109,6 +111,7 @@ export async function stopChat(log, id, options) {
  */
 function inChat(log, id, bound, work) {
   checkName("the id of a chat", id ?? null);
+  // `inCluster` adds the tenant's prefix.
   const threadId = log._tenant.inCluster(id);
   return unlessDown(log._nodes, threadId, bound, async (signal) =>
     work(await afterHandover(log, threadId, signal), signal),

@@ -31,6 +31,7 @@ export async function answerOf(log, runId, options) {
   const filtered = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
   const run = await runOf(log, runId);
   if (!run) return null;
+  // `inCluster` adds the tenant's prefix to an id.
   const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
   const id = log._tenant.inCluster(runId);
   // A skipped run has left the queue without starting, so it has no reply.
@@ -97,6 +98,7 @@ async function unlessReplaced(log, thread, runId, message) {
   const { runIds } = await readBranch(log._nodes, thread, { page: { turns: 1 } });
   if (runIds.includes(runId)) return message;
   const newest = await readBranch(log._nodes, thread);
+  // In a copied reply, `answer` in `metadata["ai-sdk"]` has the id of the UI message.
   const hasCopy = newest.messages.some((source) => markOf(source).answer === message.id);
   return hasCopy ? toUIMessages(newest).find(({ id }) => id === message.id) : undefined;
 }

@@ -20,6 +20,7 @@ export function checkShownCalls(replyMessage, logged, { interrupts }) {
     // An interrupt that is not open cannot be resumed, so no call can run because of it.
     if (entry?.status !== "pending") continue;
     if (last?.id !== replyMessage.id) throw outdated("the conversation has gone on without it");
+    // `sameCall` finds the part with the interrupt's `toolCallId`.
     const call = entry.interrupt.toolCallId && sameCall(last.parts, entry.interrupt);
     if (call && !isShownAs(call, shown)) throw outdated("another call has replaced it");
   }

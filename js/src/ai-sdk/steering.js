@@ -77,7 +77,9 @@ export class Steering {
     const mustRead = hasReadBefore || (this.#options.steer && !scope.past.wasCalled(model));
     if (!mustRead) return [];
     await turn(); // one turn of the event loop, so that AgentLoop sees the last tool results
+    // Wait for the tool results that no tool has returned, such as denials, so that they precede the new messages.
     await this.#loop.resultsStored;
+    // This is the public step `run.inbox`, in the loop's scope.
     return scope.forUsers().inbox(name);
   }
 
@@ -88,6 +90,7 @@ export class Steering {
   async #newMessagesOf(inputs) {
     /** @type {Steps} */
     const steps = Reflect.get(this.#run, stepsSymbol);
+    // This is `run.history()`, except that an outdated approval fails the run.
     const history = await steps.approved.historyOf(this.#run);
     const knownIds = new Set([...history.messages, ...this.taken].map(({ id }) => id));
     const { runId, retryOf } = this.#run;

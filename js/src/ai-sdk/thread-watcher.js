@@ -150,6 +150,7 @@ export class ThreadWatcher {
         await this.#load(false);
         return;
       }
+      // A higher `version` makes the loads in progress read again.
       conversation.version++;
       // `toUIMessages` leaves tool calls open in the last reply of a list. These replies are all older, so a temporary
       // user message at the end closes their calls.
@@ -209,6 +210,7 @@ export class ThreadWatcher {
     for (; ; isFirst = false) {
       // If a request changes during the reads, they are out of date, and the loop reads again.
       const { version } = conversation;
+      // If the user has pressed stop, wait until that run has ended.
       await conversation.stopped;
       const thread = await readThread(this.#nodes, conversation.threadId, this.#readOptions);
       const [run] = thread.runs;
@@ -217,6 +219,7 @@ export class ThreadWatcher {
       if (isFirst && !run) this.#isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
 
       // Prepare the update. After a reload, the chat also gets the error of a failed last run.
+      // `requests` has the SDK's open requests, the oldest first. Only that one can be streaming.
       const [request] = conversation.requests;
       const update = await (request ? this.#updateAroundRequest(request, thread) : this.#updateWithoutRequest(thread));
       const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
@@ -289,7 +292,7 @@ export class ThreadWatcher {
    * @returns {Promise<Update | undefined>}
    */
   async #updateAroundRequest({ reply, streams, over }, thread) {
-    // The request has no run yet, or will stream nothing.
+    // The request has no run yet, or will stream nothing (`isSilent`).
     if (!reply?.runId || reply.isSilent) return undefined;
     const { runId, messageId, from = 0 } = reply;
     const isNewest = runId === thread.runs[0]?.runId;
@@ -306,6 +309,7 @@ export class ThreadWatcher {
     }
     // The request's run is still queued. End the request, because the SDK can stop only its newest request, and the
     // chat must join the reply of another tab first.
+    // Aborting `over` ends a request.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
     const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#readOptions);
     // The run has left the queue without starting. If another run has taken its message, the request follows that run

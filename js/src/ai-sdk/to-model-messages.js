@@ -208,7 +208,8 @@ class PromptBuilder {
     const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
     const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions });
 
-    // The result of a provider's tool is a part of the assistant message. Its mark can say where it was.
+    // The result of a provider's tool is a part of the assistant message. Its `metadata["ai-sdk"]` can say in which
+    // model call (`step`) and at which position (`index`) it came.
     const { step, index = 0 } = markOf({ metadata });
     if (!providerExecuted) turn.tool.push({ position: positionOfResult(part, logIndex), part: result });
     else if (step === undefined) turn.assistant.push({ position, part: result });

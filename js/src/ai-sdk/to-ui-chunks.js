@@ -232,6 +232,7 @@ export class ChunkTranslator {
 
   /** @param {any} event */
   *#result(event) {
+    // `findCall` also matches an id to which a transcript has added a suffix, such as `--2`.
     const toolCallId = findCall(this.#callIds, event.toolCallId);
     if (toolCallId === undefined) return; // the call is in an earlier reply
     const { state, ...outcome } = resultState(event);

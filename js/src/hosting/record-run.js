@@ -1,5 +1,9 @@
 // Executes an agent for a held run, and ends the run. An agent either uses steps, which write their own events, or
 // returns a source of events, which this module appends. If the work stops early, it finds out what became of the run.
+//
+// `steps` (steps/execution.js) executes the steps of the run. `steps.used` says whether the agent has used any, and
+// `steps.forbid()` rejects all further ones. `steps.halted` aborts when no step may begin, for example after a cancel.
+// `heldRun.served` says that the run comes from a claim of `serve`, so that the cluster can give it to another host.
 import { readRun } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../errors.js";
@@ -47,7 +51,7 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
       () => false,
     );
     heldRun.signal.throwIfAborted();
-    if (isValue) void steps.ready(); // an agent may return before its first step
+    if (isValue) void steps.ready(); // sets `used`, because an agent may return before its first step
     if (steps.used) return await endSteps(heldRun, steps, settled, options.result);
   } catch (error) {
     steps.forbid();
@@ -59,6 +63,7 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
   steps.forbid();
   settled.then(
     () => {
+      // `remains` outlives the run. With this flag, the durable fetch passes the requests of this agent's code through.
       steps.remains.returnsEvents = true;
     },
     () => {},
@@ -84,6 +89,7 @@ async function endSteps(heldRun, steps, called, publishesResult) {
     const result = await called;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const isChild = Boolean(heldRun.claim?.callerRunId);
+    // `answerOf` converts the agent's return value to JSON.
     const status = statusOf(finished);
     const storesResult = (isChild || publishesResult) && status === "completed";
     const storedResult = storesResult ? await steps.answerOf(result) : undefined;
@@ -92,13 +98,16 @@ async function endSteps(heldRun, steps, called, publishesResult) {
     const records = needsRecord ? [stepRecord({ returned: storedResult })] : [];
     const terminalEvent = publishesResult ? { ...finished, result: storedResult } : finished;
     const events = checkOneAppend([...records, terminalEvent].map(serializeEvent));
+    // The function of a step that has timed out can still be running.
     if (steps.hasFunctions) await awaitFunctions(heldRun, steps, status);
     await heldRun.appendWhole(events);
     return { status, tail: heldRun.tail, ...(result !== undefined && { result }) };
   } catch (error) {
     heldRun.signal.throwIfAborted();
+    // If this host's code does not fit the run's records, `giveBack` leaves the run to a host whose code may fit.
     if (await steps.giveBack()) return { status: "released", tail: heldRun.tail, error };
     if (steps.hasFunctions) await awaitFunctions(heldRun, steps, "failed");
+    // The exception goes into a step record only if the cluster hides such records from readers (`hidesRecords`).
     return fail(heldRun, error, errorEvent(error, steps.usage), steps.hidesRecords);
   }
 }
@@ -144,17 +153,20 @@ async function recordSource(nodes, heldRun, source, { tenant, input, onTakeover 
   const read = async () => {
     try {
       iterator = iterate(await source());
-      // Each serverless invocation starts the agent again, so an agent that needs longer would never finish.
+      // Each serverless invocation starts the agent again, so an agent that needs longer would never finish. `leases`
+      // counts the run's leases, including this one.
       const takeovers = heldRun.leases - 1;
       if (onTakeover === "replay" && takeovers > maxCutOffs) {
         Promise.resolve(iterator.return?.()).catch(() => {});
         throw tooManyCutOffsError("The agent", takeovers);
       }
       const begun = heldRun.takenOver && onTakeover === "continue";
+      // `asOneRun` makes the source's events those of this run, with one RUN_STARTED and one terminal event.
       let events = asOneRun(iterator, heldRun, { tenant, input, begun });
       if (begun && heldRun.tail > 1)
         events = afterEarlierHosts(events, nodes, heldRun, tenant.received({ runId: heldRun.runId }).runId);
       for await (const event of events) {
+        // From `replay()` on, `append` compares the events with the log, and writes only those that the log lacks.
         if (lastEvent === undefined && onTakeover === "replay") heldRun.replay();
         lastEvent = event;
         if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && heldRun.served) {
@@ -276,8 +288,8 @@ async function stopWork(nodes, heldRun, error, returned) {
     return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
   }
   if (error instanceof CallInDoubt) {
-    // Only the end of the run keeps the call from creating its child. After a release, another host would repeat the
-    // steps that are in progress.
+    // The host cannot tell whether a `run.call` has created its child. Only the end of the run keeps the call from
+    // still doing so. After a release, another host would repeat the steps that are in progress.
     await heldRun.awaitFunctionsBefore?.("failed", returned);
     const end = serializeEvent({ type: "RUN_ERROR", message: error.message, code: error.code });
     const isStored = await heldRun.appendLast([end]).then(
@@ -310,6 +322,7 @@ const timeoutIn = ({ error, tail }) =>
  * @param {unknown} error
  */
 async function abandon(heldRun, error) {
+  // `over` ends the renewals of the lease.
   heldRun.over = true;
   if (hasCode(error, "diverged"))
     await heldRun.appendLast([

@@ -111,6 +111,7 @@ export async function check(log, agent, options) {
  */
 async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
   const query = await filterQuery(log, { status: "running", signal }, { order: "asc" });
+  // `inCluster` adds the tenant's prefix, which the ids in the list have.
   const start = log._tenant.inCluster(prefix ?? "");
   let count = 0;
   for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
@@ -148,6 +149,7 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
   let called;
   /** @type {Timer | undefined} */
   let timer;
+  // `_start` executes the agent as `serve` does. Its last argument returns the context that the agent gets.
   const { runId, done } = log._start(heldRun, agent, { signal }, async (steps) => {
     // Skip a run without step records. Its agent may return events, and would then do real work.
     if (!steps.used) throw new RunlogError("released", "the run has no steps");
@@ -161,6 +163,7 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
     };
     const end = performance.now() + maxIdleMs;
     timer = setInterval(() => {
+      // `missing` names the first recorded step that the agent has not called yet.
       const hasCalledAllSteps = steps.missing === undefined;
       if (hasCalledAllSteps || performance.now() > end) heldRun.stop(new RunlogError("released", "the check is over"));
     }, workerWaitMs);
@@ -173,6 +176,7 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
     const isFailure = error && !hasCode(error, "released", "run_not_found", "run_deleted");
     return isFailure ? Promise.reject(error) : undefined;
   }
+  // `reordered` names a step that the agent has called too early, among several steps with the same name.
   const { missing, reordered } = called;
   // A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
   const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held";
@@ -201,6 +205,7 @@ class ReadOnlyRun extends HeldRun {
    */
   constructor(nodes, run) {
     const slot = new ConcurrencySlots(1, { onFree() {}, onLack() {} }).assign();
+    // `blank: false` makes the host read the step records, and `limited: false` says that there is no limit's slot.
     const claim = { seat: slot, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
     super(nodes, new AppendBatcher(nodes), {
       ...run,
@@ -211,6 +216,7 @@ class ReadOnlyRun extends HeldRun {
       askedAt: 0,
       claim,
     });
+    // With `onlyReads`, the execution stops at the first step that has no record, instead of running it.
     this.test = { earlierMs, onlyReads: true };
   }
 

@@ -69,9 +69,11 @@ export class ServeLoop {
     this.#claims = claims;
     this.#agent = agent;
     this.#options = options;
+    // `upkeep` returns the object that renews the leases of this loop's runs.
     this.#renewer = log._leases.upkeep();
     this.#slots = new ConcurrencySlots(options.concurrency, {
       onFree: () => this.#full?.abort(),
+      // A run needs its slot back, but the open claim has reserved all free ones. `hurry` ends that claim early.
       onLack: () => claims.hurry?.(),
     });
   }
@@ -121,6 +123,7 @@ export class ServeLoop {
     const untilIdleMs = Math.max(idleAt - began, 0);
     // The runs in progress can end during the claim. So the wait is limited to `idleMs` even if the host is busy now.
     const claimMs = Math.min(maxClaimWaitMs, untilIdleMs, Math.max(idleMs, minBusyClaimWaitMs));
+    // `portion` limits one claim, so that the fastest host does not take a whole burst of runs.
     const max = Math.min(this.#slots.free, this.#claims.portion);
     /** @type {Claimed[]} */
     let runs = [];
@@ -157,6 +160,7 @@ export class ServeLoop {
     // A host may keep a run that only waits for its children, for up to `stayMs`. That would keep the host from
     // becoming idle, so a host with `idleMs` does not do it.
     const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
+    // `adopt` makes a held run of the claimed one, and begins to renew its lease.
     const heldRun = this.#log._leases.adopt({ ...run, stayMs }, slot, this.#renewer);
     if (this.#stop.signal.aborted) {
       await heldRun.release().catch(() => {}); // the lease expires by itself
@@ -191,7 +195,8 @@ export class ServeLoop {
     input ??= (await readInput(nodes, heldRun).catch(stopRun)) ?? {};
     // The last argument returns the run's part of the context that the agent gets.
     const { runId, threadId, done } = this.#log._start(heldRun, agent, { input, onTakeover, result }, async (steps) => {
-      // With `summarize`, the wrapped agent sets the messages itself.
+      // With `summarize`, the wrapped agent sets the messages itself. Otherwise `completed` adds the tool results of
+      // earlier runs that resumed the same interrupt, and did not finish.
       const messages = summarize ? [] : await steps.completed(await readMessages(nodes, heldRun, run));
       const { metadata = {} } = run.metadata
         ? run
@@ -204,6 +209,7 @@ export class ServeLoop {
         messages,
         metadata,
         agent: run.agent,
+        // `inProgram` removes the tenant's prefix from an id of the cluster.
         callerRunId: this.#log._tenant.inProgram(run.callerRunId),
         callerStatus: run.callerStatus,
       });

@@ -89,6 +89,7 @@ export class WakeVerifier {
       throw new Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived");
     }
     checkRuns(JSON.parse(body).ready, served);
+    // `need` rejects if the cluster is too old for this feature.
     await this.#level.need(jobsLevel, "handler", signal); // an older leader ends the request after 10 s
     for (const [other, until] of this.#accepted) if (until < Date.now()) this.#accepted.delete(other);
     if (this.#accepted.has(signed)) throw new Refusal(409, "this process has taken the same request before");

@@ -99,6 +99,7 @@ export class CancelWatch {
         json: { holder: this.#holder, known: [...this.#reported.keys()], waitMs },
         signal,
         patienceMs: Infinity,
+        // These two options mark a long poll, so that the node's silence is no timeout.
         heldMs: waitMs,
         polls: true,
         repeat: isRetryable,

@@ -131,6 +131,7 @@ export class HeldRun {
   constructor(nodes, appends, run) {
     this.#nodes = nodes;
     this.#appends = appends;
+    /** The queue in which the text appends of all runs wait for their turn. See append-queue.js. */
     this.pace = appends.pace;
     this.#confirmedAt = run.askedAt;
     this.runId = run.runId;
@@ -235,7 +236,8 @@ export class HeldRun {
    */
   async awaitFunctionsBefore(status, returned) {
     const over = new AbortController();
-    // This resolves at once if no child waits for this status, and otherwise with `returned`.
+    // `endWaits` lists the statuses for which a deferred child would start. So this resolves at once if no child waits
+    // for this status, and otherwise with `returned`.
     const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then(
       (run) => run.endWaits?.includes(status) && returned,
     );
@@ -462,6 +464,7 @@ export class HeldRun {
         signal,
         patienceMs,
         extraMs,
+        // If a proxy rejects the append, a small placeholder event (a fence) can be stored with its number instead.
         onFence: advance,
       });
       if (response.cancelRequested) this.stop(cancelledError(runId));

@@ -72,6 +72,7 @@ export class Leases {
 
   /** The runs that this client holds. */
   get all() {
+    // `over` says that this process has ended the run, or has given it up.
     return this.kept.filter((heldRun) => !heldRun.over);
   }
 

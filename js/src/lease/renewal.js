@@ -9,7 +9,8 @@ import { TestClockWatch } from "./test-clock.js";
 /** @import { HeldRun, Nodes, Timer } from "../types.js" */
 
 /**
- * Reports whether work on a run goes on, so that its lease must be renewed.
+ * Reports whether work on a run goes on, so that its lease must be renewed. After the work was stopped, that is still
+ * so while the host waits for step functions that have not returned (`awaitsFunctions`).
  * @param {HeldRun} heldRun
  */
 export const needsLease = (heldRun) => !heldRun.signal.aborted || heldRun.awaitsFunctions;
@@ -58,6 +59,7 @@ export class LeaseRenewer {
    * @param {HeldRun} heldRun
    */
   watch(heldRun) {
+    // `use` is "written" if this process writes to the run. Otherwise it holds the run only as a lock, or is idle.
     if (heldRun.use === "written") this.#cancels.watch(heldRun);
     if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // it can be from an older copy of this package
     // This run's lease may be shorter than those for which the timer was set.
@@ -133,9 +135,10 @@ export class LeaseRenewer {
       // The response lists the runs in the order of the request.
       for (const [i, run] of runs.entries()) {
         const heldRun = heldRuns[i];
+        // `confirm` records that the lease was valid at that time. Steps then need not wait for their start records.
         if (run.ok) heldRun.confirm?.(sentAt); // it can be from an older copy of this package
         if (run.cancelRequested) heldRun.stop(cancelledError(run.runId));
-        // An append in progress may have ended the run. Its response will tell.
+        // An append in progress (`writes`) may have ended the run. Its response will tell.
         if (run.code === "run_ended" && heldRun.writes) continue;
         if (!run.ok)
           heldRun.stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));

@@ -49,6 +49,7 @@ export class TestClockWatch {
   async #poll(signal) {
     let round = 0;
     while (!signal.aborted) {
+      // A run `rests` if all its steps only wait, and the log has all its records.
       const waiting = [...this.#heldRuns]
         .filter(({ waits }) => waits?.rests)
         .map(({ runId, epoch }) => ({ runId, epoch }));
@@ -69,6 +70,7 @@ export class TestClockWatch {
       }
       for (const { clock, waits } of this.#heldRuns) {
         clock.skipTo(this.#skippedMs);
+        // This ends the sleeps and timeouts that are now over.
         waits?.readClock();
       }
     }

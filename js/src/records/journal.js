@@ -116,6 +116,7 @@ export class Journal {
 
   /** The number of takeovers in a row without a finished step. */
   get takeovers() {
+    // `leases` is the number of leases that the run has had, including this host's.
     return this.#heldRun.leases - this.#leasesWithoutTakeover;
   }
 
@@ -261,6 +262,7 @@ export class Journal {
     // An interrupted step is not progress.
     if (record.interrupted) return;
     // A step has finished, so the counts of takeovers and cut-offs start again.
+    // The remainder of the epoch is the number of the lease under which the record was written.
     this.#leasesWithoutTakeover = epoch % epochsPerCycle;
     this.cutOffs = 0;
   }

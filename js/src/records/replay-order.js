@@ -5,6 +5,9 @@
 // This file keeps that order for one scope, which is the agent or the function of one step. It walks through the
 // entries. At a call, it waits until the code has made that call, and fails the run if that takes too long. At a
 // result, it *hands over* the result: it resolves the step's promise, in a separate turn of the event loop.
+//
+// The step machinery calls `call` when the code calls a step. For the result, it calls `stored` if an earlier host has
+// stored it, or `live` if this host has just done so.
 import { RunlogError } from "../errors.js";
 import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
 import { SameNameOrder, withoutNumber } from "./same-name-warning.js";
@@ -198,7 +201,10 @@ export class ReplayOrder {
     this.#scope.throwIfStopped();
   }
 
-  /** Queues a result that this host has just stored. It resolves when that result may be handed over. */
+  /**
+   * Queues a result that this host has just stored. It resolves when the results before it were handed over, and one
+   * more turn of the event loop has passed. So the code gets new results as a later host will replay them.
+   */
   live() {
     const before = this.#lastHandOver ?? Promise.resolve();
     this.#lastHandOver = new Promise((resolve) => {
@@ -342,6 +348,7 @@ export class ReplayOrder {
   get #advice() {
     const lacksRequest = this.#find(({ step }) => !step.called && isModelCall(step.name));
     if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
+    // Only the scope of a step's function has an `outer`, which is that step.
     const why = this.#scope.outer ? "a later step may have used the old reply" : "the request is not inside a step";
     return `The prompt has changed, and ${why}. Keep the old prompt for open runs with run.changed.`;
   }

@@ -4,6 +4,10 @@
 // never separates a record from its events.
 //
 // This file builds that append for each kind of outcome, and turns a record back into a value or an error.
+//
+// `outbox.store(events)` writes one append through the run's queue. An `Attempt` (attempt.js) supplies its parts:
+// `kept()` returns the events of a success, and `withdrawn()` those of a failure. `cost` has the attempt's duration and
+// tokens, and `mark` names the attachments in the prompt of a failed model call.
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
@@ -106,6 +110,7 @@ export function storeInterruption(outbox, { name, call, notes, context }, attemp
  * @param {Attempt} attempt
  */
 export async function storeCutOff(outbox, attempt) {
+  // Wait for the queued appends, because only a message whose START is in the log gets a withdrawal.
   await outbox.drained();
   const { usage } = attempt.cost;
   const events = [...attempt.withdrawn(), ...(usage ? [serializeEvent(stepRecord({ usage }))] : [])];

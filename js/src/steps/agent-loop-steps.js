@@ -4,6 +4,10 @@
 // A timeout, a signal or an error can end the loop between two steps, and the agent may catch that error and continue.
 // A new host must then fail at the same point, and not call the model again. So the loop stores that it has *given up*:
 // a failed step with the name of its next model call. Only a retry of the run makes that model call.
+//
+// `scope` is the code that runs the loop: the agent, or the function of a step. `scope.past` has the step records of
+// earlier hosts, and `scope.nextName("model")` is the numbered name that the next such step will get, such as
+// `model#3`.
 import { timeoutCode } from "../events.js";
 import { flagOf, timeoutOf } from "../options/value-checks.js";
 import { abortWith, childController } from "../platform/abort-signals.js";
@@ -150,6 +154,7 @@ export class LoopSteps {
    * @param {string} callId
    */
   reuse(callId) {
+    // `executions` (approved-call-lock.js) has the outcomes of the approved calls that this run has executed.
     return this.approvedIds.has(callId) ? this.scope.executions.reuse(this.scope, callId) : undefined;
   }
 
@@ -202,6 +207,7 @@ export class LoopSteps {
     const text = error?.startsWith(this.#errorPrefix)
       ? error.slice(this.#errorPrefix.length)
       : /** @type {any} */ (value)?.gaveUp;
+    // `standInFor` builds an Error from the stored description of one.
     return typeof text === "string" ? standInFor(cause ?? causeIn(text), stack) : undefined;
   }
 
@@ -216,13 +222,15 @@ export class LoopSteps {
     await Promise.all(this.#running);
     // `model` has replayed the step that gives up already, so it must not be called a second time.
     if (this.#earlierFailure?.isReplayed) return this.#earlierFailure.error;
-    // An older version stored no such step. If the records continue without it, adding it would make the run diverge.
+    // An older version stored no such step. If the records continue without it (`isBehind`), adding it would make the
+    // run diverge.
     if (scope.order.isBehind && !this.#storedError()) return error;
     const name = scope.nextName("model");
     // Store the failed step under the name of the next model call, or replay it if an earlier host has stored it.
     const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });
     await scope
       .step("model", (attempt) => {
+        // `mark` names the attachments of the last prompt. Later runs read it to find those that the provider rejects.
         attempt.mark = this.#lastModelAttempt?.mark;
         return Promise.reject(failure);
       })

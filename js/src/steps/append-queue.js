@@ -1,8 +1,9 @@
 // The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. It has
-// three ways to write, which save as many appends as they can:
+// four ways to write, which save as many appends as they can:
 // - `stream` and `streamText` write *live events* in the background. Those that queue up share an append, and text
 //   deltas are merged. An append with only text is also *paced*: it waits for a ticket, in a queue that runs share.
 // - `defer` lets the start record of a step (`begin`) wait for the next append.
+// - `join` is like `stream`, but its caller waits until the event is in the log.
 // - `store` writes events atomically in one append, such as the outcome of a step.
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
@@ -185,6 +186,7 @@ export class Outbox {
     this.#waiting = waiting;
     this.#ticket = ticket;
     void this.#inOrder(async () => {
+      // `pace` is the queue that runs share. `enter` waits for this append's turn, and `leave` frees that turn.
       const { pace } = this.#heldRun;
       // If `#ticket` has changed, `#stopPacing` has ended the pacing before this append got its turn.
       if (ticket && ticket === this.#ticket) await pace.enter(ticket);

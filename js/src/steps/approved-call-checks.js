@@ -86,6 +86,7 @@ export class ApprovedCalls {
     const approved = [];
     for (const entry of interrupts) {
       const { interrupt, toolCall } = entry;
+      // `resolutionOf` finds this run's decision on the interrupt.
       const { payload } = resolutionOf(entry, run) ?? {};
       // Skip the interrupts that are not approval requests for a tool call, and the requests that were denied.
       if (!toolCall || !isRequest(interrupt) || denies(payload)) continue;

@@ -55,6 +55,7 @@ export class ApprovedCallLock {
    * @param {string} id
    */
   reuse(scope, id) {
+    // `scope.past` has the records of earlier hosts, and `nextName` is the numbered name that the step would get now.
     const wasBegunHere = stepNamesOf(id).some((name) => scope.past.attemptsOf(scope.nextName(name)) > 0);
     if (wasBegunHere) return undefined;
     return this.#find(id)?.();
@@ -79,6 +80,7 @@ export class ApprovedCallLock {
       const prefix = name.slice(0, name.lastIndexOf("/") + 1);
       const record = past.recordOf(name);
       // After a model call in the same scope, the id can belong to a new call of this run.
+      // `hasCall` says that this run has itself made a tool call with this id.
       const isNewCall = this.#steps.hasCall(id) && endedSteps.has(`${prefix}model#1`);
       endedSteps.add(name);
       if (!record || isNewCall) continue;

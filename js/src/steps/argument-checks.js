@@ -130,6 +130,7 @@ export function deferOf(input, options) {
  * @param {Json} options
  */
 function childOf(method, input, { agent, limit, metadata }) {
+  // `isDeclared` finds the declaration of a typed agent, which the caller has passed instead of the input.
   if (isDeclared(input))
     throw new TypeError(`${method}: give the agent as an option, as in ${method}(name, input, { agent })`);
   const what = `the input of ${method}`;

@@ -81,6 +81,7 @@ export class Attempt {
       key,
       attempt,
       signal,
+      // Identifies this step's scope, for functions such as `fetchFor(step)`.
       [markSymbol]: scope.mark,
       text: (delta) => {
         if (delta !== "") this.say("TEXT", id, delta);
@@ -138,7 +139,7 @@ export class Attempt {
    */
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
-    // If the log rejects the event, the step must not fail.
+    // `join` lets the event share an append with others. If the log rejects the event, the step must not fail.
     if (!this.#isClosed) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
   }
 

@@ -22,7 +22,7 @@ export class LateCalls {
   /**
    * Returns the promise for a late call. It rejects with `why`, or never settles.
    * @param {unknown} why
-   * @param {boolean} [isJob]
+   * @param {boolean} [isJob] whether the caller is a job of a queue that runs share
    * @returns {Promise<never>}
    */
   refuse(why, isJob) {

@@ -51,6 +51,7 @@ export class ChildCalls {
     while (this.#unsent.length > 0) {
       const batch = this.#unsent.splice(0, this.#nextBatchSize());
       try {
+        // If a proxy rejects the request, an earlier attempt may still have created the children. `lookUp` finds out.
         const lookUp = lookUpCalls(
           (init) => this.#heldRun.request("/calls", init),
           batch.map(({ key }) => key),

@@ -43,6 +43,7 @@ export class DrainGate {
     if (this.#draining.aborted && !this.#isAwaited(task)) {
       const { signal } = this.#heldRun;
       signal.throwIfAborted();
+      // The step no longer counts as busy. `openSteps` releases the run when no other step is busy either.
       this.#openSteps.blockByDrain(task);
       this.#released ??= new Promise((_, reject) => onAbort(signal, reject));
       return this.#released;

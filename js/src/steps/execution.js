@@ -176,7 +176,7 @@ export class Steps {
     this.executions = new ApprovedCallLock(this);
     this.#options = options;
     this.runId = heldRun.runId;
-    /** The weak handle by which async contexts know the run. */
+    /** The weak handle by which async contexts know the run. It remains after this object is garbage-collected. */
     this.remains = runHandleOf(this);
     this.globalHooks = options.globalHooks;
     this.spans = new Spans(heldRun);
@@ -201,6 +201,7 @@ export class Steps {
     const waits = new Waits(heldRun, halt, this.#openSteps, slot);
     this.#waits = waits;
     heldRun.waits = waits;
+    // A drain can be a reason to release a run that only waits. `review` decides that again.
     heldRun.onDrain = () => this.#openSteps.review();
     const drainGate = new DrainGate(heldRun, this.#openSteps, draining);
 
@@ -378,6 +379,7 @@ export class Steps {
         // An interrupt after the end of the agent is a mistake of the program, unless the run was halted.
         if (this.#closedReason && !this.halted.aborted) throw new TypeError(this.#closedReason);
         const scope = this.scope();
+        // `clock.expiry` converts the time to the clock of the nodes, which expire the interrupt.
         const interrupt = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
         scope.note({ interrupt: withExpects(withNeeds(interrupt, needsOf("needs", needs)), expects) });
       },
@@ -403,6 +405,7 @@ export class Steps {
     // Register the agent for the global hooks, and call it in the root scope.
     const context = await contextOf();
     this.agentContext = context;
+    // `install` sets up a process-wide hook. `followAgent` turns on the tracking of the current scope across `await`.
     if (this.globalHooks) for (const install of beforeAgents) install();
     this.#unfollow = followAgent();
     if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context).messages?.slice());
@@ -547,7 +550,10 @@ export class Steps {
         this.#openSteps.during({ name: "", repeat: true }, work);
   }
 
-  /** Keeps the run on this host during the loop of a framework, until the returned function is called. */
+  /**
+   * Says that the agent loop of a framework runs, until the returned function is called. Such a loop works between its
+   * steps, so meanwhile the host does not release the run as one that only waits.
+   */
   loop() {
     return this.#openSteps.loop();
   }
@@ -680,11 +686,13 @@ export class Steps {
     // step that is called after its scope has thrown.
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
+      // `order.call` adds the call to the scope's replay order, and returns the fields that store its position there.
       const beginFields = { late, ...scope.order.call(name, streams) };
       const record = scope.past.recordOf(name);
       // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
       // never returns.
       if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
+      // While `during` runs, the step counts as busy, which keeps the run on this host unless the step begins to wait.
       return this.#openSteps.during(task, () =>
         record ? this.#storedOutcome(task, record) : this.#performer.perform(task, beginFields),
       );
@@ -692,8 +700,10 @@ export class Steps {
 
     // Track the step, and build the promise that the agent gets. Only a crash test has a probe.
     const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
+    // This only warns, if parallel calls share a step name.
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
+    // For an inbox with an AbortSignal, `endingWith` makes the promise reject when that aborts.
     const abortable = signal ? endingWith(task, signal, outcome, this.#waits) : outcome;
     // An abandoned step never returns, and the end of the run does not wait for it. But a job that `bindToRun` or
     // `fetchFor` has bound gets an error, so that it does not block its queue.
@@ -703,7 +713,8 @@ export class Steps {
       return new Promise(() => task.onAbandoned?.());
     });
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
-    // `watch` tells the scope's open inboxes of this call now. It returns the function that tells them of its end.
+    // `races` detects whether an inbox of the scope has lost a race against another step. `watch` tells it of this call
+    // now, and returns the function that tells it of the step's end.
     void ended.then(scope.races.watch(task, returned));
     return returned;
   }

@@ -4,6 +4,11 @@
 //   has resumed the same interrupt, and did not finish.
 // - If a step with `repeat: false` was cut off by a crash, it ends as interrupted.
 // - Otherwise step-runner.js runs its function, or wait-steps.js performs its wait.
+//
+// A `task` is one call of a step, and its `scope` is the calling code: the agent, or the function of another step.
+// `scope.past` has the step records of earlier hosts, and `scope.order` makes results reach that code in the order of
+// the log. `Parts` (execution.js) has the objects that all steps of the run share, such as `outbox`, its queue of
+// appends.
 import { firstRunOf } from "../cluster/history.js";
 import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
@@ -21,7 +26,7 @@ import { Abandoned } from "./errors.js";
  * @property {boolean} repeat whether it runs again after a crash has cut it off
  * @property {import("./retry.js").Retry} [retry]
  * @property {number} [timeoutMs] of each attempt
- * @property {AbortSignal} [endsWith] the attempt times out when it aborts
+ * @property {AbortSignal} [endsWith] the attempt times out when this aborts
  * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
  * @property {boolean} [streams] code outside it sees its progress
  * @property {() => void} [onAbandoned] says that the step will never return
@@ -30,9 +35,9 @@ import { Abandoned } from "./errors.js";
  * @property {string} [callId] of a tool
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/lost-race-detection.js").InboxConsumers} [audience] who waits for an inbox without a
- *   signal
- * @property {boolean} [isDecided] the result of an inbox is on its way to the log
+ * @property {import("../runtime/lost-race-detection.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
+ *   finds out whether any code still awaits the inbox, or whether it has lost a race
+ * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
  * @typedef {import("../records/step-outcome.js").Subject & Call} Task
  */
 
@@ -71,7 +76,7 @@ export class StepPerformer {
     // A read-only check of the agent's code only replays the records. This step would be new work, so the check ends.
     if (heldRun.test?.onlyReads)
       heldRun.stop(new RunlogError("released", "the check has reached the end of the records"));
-    // New work needs the run's concurrency slot.
+    // New work needs the run's concurrency slot, which the run may have given up while it waited for a child.
     await slot.take();
     scope.throwIfStopped();
     // The step was called by a failed attempt of its outer step, which has been retried since.
@@ -159,6 +164,7 @@ export class StepPerformer {
    */
   async #inheritOutcome(task, { begin }, inherited) {
     const record = await storeCopy(this.#parts.outbox, begin, inherited);
+    // `live` waits until the results that were stored earlier have reached the scope's code.
     await task.scope.order.live();
     return this.#restoreOutcome(task, record);
   }
@@ -192,6 +198,7 @@ export class StepPerformer {
     if (record.context && watch) {
       const hasFinished = (/** @type {string} */ name) =>
         (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined;
+      // A later step could depend on these changes. So if they cannot be restored, `halt` fails the run.
       const error = watch.context.restore(watch.tool, record.context, hasFinished);
       if (error) halt.abort(error);
     }

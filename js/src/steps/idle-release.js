@@ -3,7 +3,9 @@
 //
 // Each open step is busy, replaying or waiting. After each change, `review` checks whether all of them wait. A replay
 // has a cost, and the agent may be in code outside steps. So the host releases the run only for a long wait or during
-// a drain, and only some time after the last result.
+// a drain (a graceful shutdown), and only some time after the last result.
+//
+// An "inbox with a signal" is an inbox step to which the agent has passed an AbortSignal (`task.awaited.signal`).
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -108,7 +110,10 @@ export class OpenSteps {
     this.review();
   }
 
-  /** Keeps the run on this host until the returned function is called. */
+  /**
+   * Says that the agent loop of a framework runs, until the returned function is called. The loop works between its
+   * steps, so meanwhile the run stays on this host even if all its steps wait.
+   */
   loop() {
     this.#loops++;
     return () => {
@@ -155,6 +160,7 @@ export class OpenSteps {
     // Without a wait or a step that a drain blocks, there is no reason to release the run.
     if (this.#isReviewScheduled || (this.#waits.size === 0 && !this.#isBlockedByDrain)) return;
     this.#isReviewScheduled = true;
+    // Let the agent react for one turn of the event loop, and then wait until the log has all queued appends.
     void turn()
       .then(() => this.#outbox.drained())
       .then(() => {
@@ -170,6 +176,7 @@ export class OpenSteps {
     if (this.#waits.size === 0 && !this.#isBlockedByDrain) return false;
     const aroundWaits = new Set(); // the names of the steps that have a wait inside them
     for (const { scope } of this.#waits.keys())
+      // A scope's `outer` is the step whose function it is, and `parent` is the scope that has called that step.
       for (let { outer } = scope; outer; outer = outer.parent.outer) aroundWaits.add(outer.name);
     return [...this.#busy].every(({ name }) => aroundWaits.has(name));
   }
@@ -190,7 +197,8 @@ export class OpenSteps {
     if (onlyAbortableInboxes) stayMs = shortMs;
     else if (hasChildren && !isDraining && this.replayedSteps > fewSteps) stayMs = claim?.stayMs ?? 0;
     const releaseInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
-    // Only a claimed run is woken by the cluster. An inbox that has lost a race (`unheard`) is no reason to release it.
+    // The cluster wakes only a run that a claim of `serve` has assigned. A wait is `unheard` if it is an inbox that the
+    // agent no longer awaits, because it has lost a race. With only such waits, the agent is busy outside steps.
     const canSleep =
       claim !== undefined &&
       this.#busy.size + this.#loops === 0 &&
@@ -235,6 +243,7 @@ export class OpenSteps {
    * @param {import("../lease/held-run.js").Wake} [wake]
    */
   #release(why, wake) {
+    // `stop` ends the work. The release that follows sends `wake`, which tells the cluster when to wake the run.
     this.#heldRun.wake = wake;
     this.#heldRun.stop(new RunlogError("released", why));
   }

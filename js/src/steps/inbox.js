@@ -2,8 +2,10 @@
 // the working run takes those messages, which ends the queued runs.
 //
 // Taking cannot be undone, so a message is taken only if the agent still waits for it. The agent may have aborted the
-// inbox with its signal, or the inbox may have lost a race, which `task.audience` detects. Once `task.isDecided` is
-// set, the result is on its way to the log, and an abort comes too late.
+// inbox with an AbortSignal (its option `signal`), or the inbox may have lost a `Promise.race`.
+//
+// A `task` is one call of the step, and its `scope` is the calling code: the agent, or the function of another step.
+// This file sets `task.isDecided` when the step's result is on its way to the log. From then on, an abort is ignored.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
@@ -54,15 +56,18 @@ export class Inbox {
   async #take(task) {
     let rejectedEvents;
     for (;;) {
+      // This request only reads. `events` are the events that end the queued runs when they are appended.
       const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
+        // The outbox, which is the run's queue of appends, calls this function directly before the append.
         await this.#outbox.storeUnchecked(async () => {
           await throwUnlessAwaited(task);
           return [...events, serializeEvent(stepRecord({ step: task.name, value: inputs }))];
         });
         return inputs;
       } catch (error) {
+        // Nothing was stored, so an abort counts again.
         task.isDecided = false;
         if (error instanceof NotAwaited) return undefined;
         // One of the queued runs may have been cancelled since the response. So try again, unless the log has rejected
@@ -81,11 +86,14 @@ export class Inbox {
  */
 async function throwUnlessAwaited(task) {
   await turn();
+  // This resolves when all results that were stored so far have reached the agent.
   await task.scope.order.handedOver;
   await turn();
   task.scope.throwIfStopped();
+  // The code that has called the inbox has returned or thrown, so nobody would get the messages.
   if (task.scope.abandons(task)) throw new Abandoned();
-  // An inbox without a signal has an `audience`, which knows whether the agent waits. Otherwise the signal tells.
+  // Only an inbox without an AbortSignal has an `audience` (lost-race-detection.js). Its `wants` reports whether any
+  // code still awaits the inbox. With an AbortSignal, the agent waits until that aborts.
   task.isDecided = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
   if (task.isDecided) return;
   if (task.audience)
@@ -110,6 +118,7 @@ export function endingWith(task, signal, outcome, waits) {
   return new Promise((resolve, reject) => {
     const abort = () =>
       void ready.then(() => {
+        // End the step's wait for a message, so that the step sees the abort.
         waits.wake(task);
         // The abort comes too late if the result is on its way to the log, or an earlier host has stored it.
         if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);

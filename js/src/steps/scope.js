@@ -269,7 +269,10 @@ export class Scope {
       scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
   }
 
-  /** Keeps the run on this host during the loop of a framework, until the returned function is called. */
+  /**
+   * Keeps the run on this host until the returned function is called. An adapter calls this around the agent loop of
+   * its framework. That loop works between its steps, so the host must not release the run as one that only waits.
+   */
   keepRun() {
     return this.#steps.loop();
   }
@@ -292,7 +295,8 @@ export class Scope {
     const refusal = this.#steps.refusal(this);
     if (refusal) return refusal;
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
-    // The new path applies if an earlier host has taken it, or if this host has repeated all recorded calls.
+    // The new path applies if an earlier host has taken it, or if this host has repeated all recorded calls: no record
+    // is left to replay (`isBehind`), or no recorded call is `missing`.
     const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind || this.order.missing === undefined;
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
     const decide = () => {
@@ -309,6 +313,7 @@ export class Scope {
     let result = this.#changes.get(name);
     if (!result) {
       result = this.ready().then(decide);
+      // The run must not end before the decision is stored.
       void this.#steps.track(result);
       this.#changes.set(name, result);
     }

@@ -4,7 +4,10 @@
 // 3. Store the value, the error, or a `retry` record with the time of the next attempt.
 // 4. Wait until the results that were stored before have reached the agent (`order.live`), and return the outcome.
 //
-// A `Task` is the step with its options, and the outbox is the queue of the run's appends.
+// A `Task` is one call of the step with its options, and its `scope` is the calling code: the agent, or the function of
+// another step. `Parts` (execution.js) has the objects that all steps of the run share, such as `outbox`, the queue of
+// the run's appends, and `journal`, which has what earlier hosts have stored. `order.live()` makes the agent get new
+// results in the order of the log, because a new host replays them in that order.
 import { timeoutCode } from "../events.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorOf } from "../records/failures.js";
@@ -75,11 +78,11 @@ export class StepRunner {
     let failures = past.failuresOf(name);
     for (;;) {
       if (until !== undefined) await this.#delay(task, until);
-      // Make one attempt. During a drain, the gate can leave it to the next host.
+      // Make one attempt. During a drain (a graceful shutdown), `admit` can leave the attempt to the next host.
       const end = await drainGate.admit(task, async () => {
         const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
-        // `once` marks a step that must not be repeated after a crash.
+        // `once` marks a step that must not be repeated after a crash. `defer` sends the record with the next append.
         if (this.#mustWaitForBegin(task, attempt))
           await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
         else outbox.defer(outbox.beginEvent(name, begin));
@@ -119,14 +122,16 @@ export class StepRunner {
     const { heldRun, journal, outbox } = this.#parts;
     // The function must wait in each of these cases. A step that must not be repeated needs the proof that it has
     // begun. Without a recently confirmed lease, another host may have the run. The log may reject a very long name.
-    // And if the step acts on a model's reply, only its record keeps a later host from dropping that reply.
+    // And a later host may discard a stored model reply that nothing has used (dropped-model-calls.js). If this step
+    // may use one (`actsOnReply`), only its record prevents that.
     if (!repeat || !heldRun.isConfirmed || name.length > longNameChars || scope.order.replies.actsOnReply(name))
       return true;
     // The run resumes an interrupt, or the step executes a tool call of another run. If this run fails and the
     // interrupt reopens, the next run needs the record to know that the step has begun.
     if (journal.mayResume || (callId !== undefined && !journal.calls.has(callId))) return true;
     // After a failure or a takeover, store the record first. So `attempt` grows even if the step kills each of its
-    // hosts.
+    // hosts. The last condition finds the first step after a takeover: the run has had an earlier lease, and this host
+    // has made no start record yet.
     return attempt > 1 || (heldRun.leases > 1 && !outbox.hasBegun);
   }
 
@@ -165,6 +170,7 @@ export class StepRunner {
     let value;
     try {
       const { probe } = this.#parts.heldRun; // only in a crash test
+      // The probe can end this host before or after the function.
       const work = () => this.#work(state);
       value = await (probe?.attempt(state.task, state.attempt, work) ?? work());
       value = await storeValue(this.#parts.outbox, subjectOf(state), state.attempt, value);
@@ -194,10 +200,12 @@ export class StepRunner {
     if (call) this.calls.add(call.id);
     try {
       timeout?.start();
+      // `inner.run` calls the function in its own scope, and `inAttempt` puts it into a tracing span.
       const value = await inner.run(() =>
         steps.spans.inAttempt(name, () => this.#countWhileRunning(() => work?.(attempt))),
       );
       timeout?.stop();
+      // This abandons the inner waits, such as sleeps, that the function has not awaited.
       steps.end(inner, "returned");
       // The function must have repeated all inner steps that earlier hosts have recorded.
       if (inner.hasSteps) await inner.order.replayed();
@@ -275,6 +283,7 @@ export class StepRunner {
     const { clock } = heldRun;
     const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
     timeout?.start(); // it also limits the steps that the attempt has left behind
+    // `retract` waits for the attempt's inner steps, and takes back their notes, such as metadata for RUN_FINISHED.
     await inner.retract().finally(() => timeout?.stop());
     await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
     return { retry: { until, hasSteps: inner.hasSteps } };

@@ -32,6 +32,7 @@ export async function summarize({ steps, nodes, heldRun, resumes }, { aboveChars
     let due;
     if (!begun.includes(prefix + n)) {
       if (claimed && !newest) return claimed;
+      // `keep` stops the host from releasing the run as idle during this request.
       const { messages, nextSummary } = await steps.keep(() =>
         readSummarized(nodes, heldRun, newest, mayBegin ? limits : {}),
       );

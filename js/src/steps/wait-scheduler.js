@@ -4,6 +4,9 @@
 // Several waits can be over at once, for example when a run wakes. The agent may race them, so they resolve in the
 // order in which they really ended. A *watched* wait is one for a message or a child, which only the cluster can
 // report.
+//
+// A `task` is one call of a step. `openSteps` (idle-release.js) is told when each wait begins and ends, because it
+// releases a run in which all steps only wait.
 import { pause, turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
 /** @import { Clock, HeldRun, Task, Timer } from "../types.js" */
@@ -86,6 +89,7 @@ export class Waits {
   wait(task, wait, end) {
     return new Promise((resolve, reject) => {
       if (isDropped(task)) throw whyDropped(task);
+      // Only a crash test has a probe. It may end this host here.
       this.#heldRun.probe?.waits(task);
       const open = { task, wait, resolve, reject };
       const { until = Infinity } = wait;
@@ -232,6 +236,7 @@ export class Waits {
       waitMs,
     };
     /** @type {{ message?: boolean, calls?: Child[] }} */
+    // `heldMs` and `polls` tell the client that this is a long poll, so that the node's silence is no timeout.
     const { message, calls } = await this.#heldRun.request("/wait", { json, signal, heldMs: waitMs, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {

@@ -2,8 +2,17 @@
 // run. `defer` only creates a child. Each of them writes a start record, waits, and stores its outcome. The start
 // record has the deadline, so a new host does not begin the wait anew.
 //
-// The timers and the polling are in wait-scheduler.js. `scope.order.live()` makes results reach the agent in their
-// stored order.
+// The file uses these parts of the run's execution, which it gets in one object (`Parts`, see execution.js):
+// - `outbox` is the queue of the run's appends. `outbox.join(event)` writes one event, which may share an append with
+//   other events, and resolves when the event is in the log.
+// - `waits` (wait-scheduler.js) has the timers and the polling. `waits.wait` resolves when a wait is over.
+//   `waits.look(request)` awaits a request that may show that this step's wait is over already. Meanwhile, no other
+//   wait resolves, so that the wait that really ended first wins a race.
+// - `journal` has what earlier hosts have stored, and `level` checks which features the cluster has.
+//
+// A `task` is one call of a step, and its `scope` is the calling code: the agent, or the function of another step.
+// After storing an outcome, a step awaits `scope.order.live()`. That resolves when all results that were stored earlier
+// have reached the scope's code. So the code gets the results in the order of the log, as it will on a new host.
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
@@ -20,7 +29,7 @@ import { endOf } from "./wait-scheduler.js";
  * @typedef {Object} Awaited what a step without a function waits for
  * @property {number} [until] the end of a sleep, or of the wait for a message
  * @property {boolean} [inbox]
- * @property {AbortSignal} [signal] ends an inbox
+ * @property {AbortSignal} [signal] the AbortSignal with which the agent can end an inbox
  * @property {Child} [call]
  * @typedef {Object} Child the input and the options of a child run
  * @property {object} [input]
@@ -56,10 +65,11 @@ export class WaitSteps {
     const { heldRun, outbox, waits } = this.#parts;
     const { clock } = heldRun;
 
-    // The deadline of an earlier host wins. JSON has no Infinity, so an endless wait stores no deadline.
+    // The deadline of an earlier host (`scope.past`) wins. JSON has no Infinity, so an endless wait stores no deadline.
     const storedUntil = scope.past.untilOf(name, clock);
     const until = storedUntil ?? awaited.until;
     const finiteUntil = until === Infinity ? undefined : until;
+    // `clock.stamp` lets a host with another clock convert the deadline.
     const fields = finiteUntil === undefined ? begin : { ...begin, until: finiteUntil, clock: clock.stamp };
     // Write a start record, unless an earlier host has stored one with the same deadline.
     const hasBeginRecord = scope.order.hasCall(name) && finiteUntil === storedUntil;
@@ -101,9 +111,10 @@ export class WaitSteps {
     const { heldRun, journal, tenant, waits } = this.#parts;
     const { clock } = heldRun;
     // A deferred child can be created before the start record is stored: it does nothing yet, and a new host computes
-    // the same idempotency key. But a run that resumes the same interrupt again needs the record to find that key.
+    // the same idempotency key. But if this run may be resuming an interrupt (`mayResume`), a later run that resumes it
+    // again needs the record to find that key. And the log may reject the record of a very long name.
     const needsBegin = !call.defer || journal.mayResume || task.name.length > longNameChars;
-    // Create the child. `waits.look` delays the end of other waits meanwhile, because the child may have ended first.
+    // Create the child. The response says whether an earlier host has created it already, and whether it has ended.
     const starting = Promise.all([keyPromise, needsBegin && begun, this.#needLevel(call)]).then(([key]) => {
       task.scope.throwIfStopped();
       return this.#calls.start(key, call);
@@ -131,37 +142,47 @@ export class WaitSteps {
   }
 
   /**
-   * Reads the inbox until it has messages, its time is over, or its signal aborts.
+   * Reads the inbox until it has messages, its time is over, or its AbortSignal aborts.
    * @param {Task} task
    * @param {number | undefined} until
    */
   async #readInbox(task, until) {
     const { outbox, waits } = this.#parts;
-    // For an inbox without a signal, `audience` tracks whether the agent still waits, or the inbox has lost a race.
+    // An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. If the agent has
+    // passed no AbortSignal to say so, `audience` (lost-race-detection.js) finds out whether any code still awaits it.
     const { audience } = task;
     const signal = task.awaited?.signal;
     while (!signal?.aborted) {
+      // `take` has three kinds of result:
+      // - a list with inputs: it has taken these messages, and has stored the step's record with them.
+      // - an empty list: no message is queued.
+      // - undefined: messages are queued, but the agent does not await this inbox now, so they stay in the queue.
       const inputs = await waits.look(this.#inbox.take(task));
       if (inputs?.length) {
         await task.scope.order.live();
         return { step: task.name, value: inputs };
       }
-      // Nothing was taken. Stop if the inbox has no time to wait, was aborted, or has already won a race.
+      // Nothing was taken. Stop if the inbox has no time to wait, or was aborted. Also stop after `hasWon`: an earlier
+      // `take` has made this inbox the winner of its race, and then could not store the messages, for example because
+      // they were cancelled. No other step can end that race any more, so the inbox must return now.
       if (until === undefined || signal?.aborted || audience?.hasWon) break;
-      const isUnheard = !inputs; // there are messages, but the agent does not wait for them
-      // The agent may have begun to wait again during the request, so try again at once.
+      const isUnheard = !inputs; // the third kind of result: messages are queued, but nobody awaits them
+      // `hasChanged` says that the agent may have begun to await the inbox again during the request. So try again now.
       if (isUnheard && audience?.hasChanged) continue;
+      // If the agent does so later, `waits.wake` ends the wait below as a message would, and the loop tries again.
       if (audience) {
         audience.onChange = () => {
           if (isUnheard) waits.wake(task);
         };
       }
-      // Wait for the deadline or a message. If messages are queued already, wait for the agent to listen instead.
+      // Wait for the deadline or a message. If messages are queued already, they would end the wait at once. So an
+      // `unheard` wait ends only at the deadline, or with the `wake` above.
       const end = await waits.wait(task, isUnheard ? { until, unheard: true } : { until, message: true });
       if (!end.message) break;
     }
 
-    // The inbox ends without messages: with an empty list, or as cancelled if its signal has aborted.
+    // The inbox ends without messages: with an empty list, or as cancelled if its AbortSignal has aborted.
+    // `isDecided` tells `endingWith` (inbox.js) that the result is being stored, so that it ignores a later abort.
     task.isDecided = !signal?.aborted;
     if (task.isDecided) return this.#store(task, { value: [] });
     task.scope.throwIfStopped();

@@ -53,8 +53,9 @@ export class Probe {
     this.#steps = steps;
     this.#reached = reached;
     heldRun.probe = this;
-    // Keep the run on this host. A release for a sleep would replay the agent, so that even a run without a crash would
-    // show the mistakes that the test looks for.
+    // `loop()` is what an adapter calls when the agent loop of its framework begins: the host then does not release the
+    // run while it only waits. The probe never ends that state. A release for a sleep would replay the agent, so that
+    // even a run without a crash would show the mistakes that the test looks for.
     steps.loop();
   }
 
@@ -65,7 +66,9 @@ export class Probe {
   crash() {
     const heldRun = this.#heldRun;
     this.#crashed = true;
+    // `over` says that the host has already ended the run, or has given it up.
     if (heldRun.over) return;
+    // `drained` waits for the queued appends. `onRelease` would supply the records of a graceful release.
     void this.#steps.drained().then(() => {
       heldRun.onRelease = undefined;
       heldRun.stop(new RunlogError("released", "the crash test has ended this host"));
@@ -83,6 +86,7 @@ export class Probe {
     this.open.set(task, line);
     /** @type {Called} */
     const called = { step: task.name, line };
+    // Only a step inside another step has a scope with an `outer`.
     if (!task.scope.outer) this.called.push(called);
     const ended = (/** @type {boolean} */ isStored) => {
       this.open.delete(task);

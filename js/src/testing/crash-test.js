@@ -90,6 +90,7 @@ async function tryPoints(run, concurrency, status) {
   const second = await run();
   if (first.trial.points.length === 0)
     throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", {
+      // `seen` has the input and the exception of each run, the first run first.
       cause: [...first.trial.seen.values()][0]?.error,
     });
   const nondeterminism = differenceOf(second.report, first.report, "in the first run", () => false);

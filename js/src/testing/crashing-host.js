@@ -50,6 +50,8 @@ export class CrashingHost {
     const heldRun = findHeldRun(steps.runId, holder);
     run.signal.throwIfAborted();
     if (!heldRun) throw new TypeError(`${holder} does not have run ${run.runId}`);
+    // `test` shortens the wait for a recorded step that the agent does not call. A replay then waits only as long as
+    // the earlier hosts have existed (`earlierMs`), and a short grace period.
     heldRun.test = { earlierMs: performance.now() - this.#since };
     const probe = new Probe(heldRun, steps, (point) => {
       if (this.#diesAt({ ...point, agent })) this.#die();

@@ -31,6 +31,7 @@ export class Effects {
     if (typeof name !== "string" || name === "")
       throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
     if (host.signal.aborted) return;
+    // The async context has a "mark" for each scope around the caller. The last one is that of the innermost scope.
     this.#all.push({ name, key: keyText(key), host, scope: scopeAt(currentMarks().at(-1)), line: new CallSite() });
   }
 

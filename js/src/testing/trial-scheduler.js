@@ -94,11 +94,12 @@ export class TrialScheduler {
   async #round() {
     const began = performance.now();
     const trials = [...this.#running];
+    // `trial.changes` counts all that happens in a trial.
     const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size);
     const before = changes();
     const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
     const idleStates = states.flatMap((idle) => idle ?? []);
-    // Skip far enough to wake all trials, but not beyond the first time of a trial that waits for several.
+    // Skip far enough to wake all trials, but not beyond the first time of a trial that waits for several (`hasRace`).
     const lastDueAt = Math.max(...idleStates.map(({ dueAt }) => dueAt));
     const racesDueAt = idleStates.filter(({ hasRace }) => hasRace).map(({ dueAt }) => dueAt);
     const dueAt = Math.min(lastDueAt, ...racesDueAt);
@@ -140,6 +141,7 @@ export class TrialScheduler {
   async #skipTo(dueAt) {
     const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
     this.#aheadMs = (await advanceClock(this.#url, ms)) - performance.now();
+    // `skipped` makes each trial discard its cached idle state.
     for (const trial of this.#running.keys()) trial.skipped();
   }
 

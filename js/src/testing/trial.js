@@ -4,6 +4,9 @@
 //
 // The scheduler of the test *skips* sleeps, by moving the node's clock forward. It may do so only while the trial is
 // idle, so much of this file decides whether anything can still happen without a skip.
+//
+// `log._leases.all` lists the runs that the trial's client holds. The `waits` of such a run (wait-scheduler.js) has its
+// open sleeps, inboxes and calls of children. `waits.rests` says that the run does nothing but wait for these.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
@@ -142,6 +145,7 @@ export class Trial {
     };
     if (open.some(isAboutToWork)) return undefined;
     if (await this.#resumeInterrupts(runs)) return undefined;
+    // Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
     await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
     const sleeps = heldRuns.flatMap(
@@ -271,6 +275,7 @@ export class Trial {
       this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {Steps} */
     const steps = /** @type {any} */ (run)[stepsSymbol];
+    // `answerOf` converts the result to JSON. An agent without steps that returns a source of events has no result.
     if (!host.signal.aborted && (steps.used || !isSource(result)))
       seen.result = () =>
         steps

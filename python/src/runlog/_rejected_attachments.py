@@ -1,8 +1,11 @@
 """Finds the attachments that a model provider has rejected in earlier runs, and replaces them in prompts.
 
 The conversation keeps such an attachment, and the runs after it must not fail, too. So the record of each model call
-names the attachments of its prompt, by digests. This module reads these records, and `_rejected_attachment_detection`
-decides.
+names the attachments of its prompt, by digests. This module reads these records, and `Verdicts` in
+`_rejected_attachment_detection` decides. It sets `rejection` on each attachment that must be replaced.
+
+An "export" is a prompt that a node has built from the conversation, in the format of a provider. It can spell an
+attachment differently than the conversation does, and the digests must still agree.
 """
 
 import base64
@@ -145,8 +148,9 @@ def _samples_of(text: str, start: int) -> str:
     """Returns the length of the base64 from `start` on, both its ends, and about 1,024 characters from all over it."""
     padding = text.find("=", start)
     end = padding if padding >= 0 else len(text)
+    # Unless the length is a multiple of 4, the last character has unused bits. An export clears them, so skip it.
     if (end - start) % 4:
-        end -= 1  # the export clears the unused bits of that character
+        end -= 1
     length = end - start
     head = text[start : min(start + 1024, end)]
     tail = text[max(start, end - 1024) : end]
@@ -178,7 +182,9 @@ def files_in(prompt: object) -> list[JsonObject]:
 def prompt_mark_of(execution: Execution, prompt: object, model: str | None) -> JsonObject:
     """Returns the fields that name the attachments of a prompt in its record.
 
-    A model that the run has not expected gets the placeholders of the expected ones. So its call also counts for these.
+    A program can build its prompt for one model, and then send it to another one, such as a fallback. That prompt has
+    the placeholders of the first model (`expected_models`), so the outcome of the call counts for both. `promptFor`
+    lists the called model first, and then those other models.
     """
     if parts := files_in(prompt):
         others = () if model in execution.expected_models else sorted(execution.expected_models)
@@ -194,6 +200,7 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
     """Returns the earlier messages with attachments that a model has rejected. Without a name, all models count."""
     if model:
         execution.expected_models.add(model)
+    # `newest` is the index of the newest user message.
     newest = max((index for index, one in enumerate(messages) if one["role"] == "user"), default=0)
     files = [
         Attachment(index, part, attachment_name(part))
@@ -203,7 +210,7 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
     # Only an attachment from before the newest user message can have been rejected in an earlier run.
     if files and files[0].index < newest:
         await _judge_earlier_runs(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
-    # Warn only until a run has succeeded with the placeholder.
+    # Warn only until a run has succeeded with the placeholder. `successes` counts those runs.
     if any(file.rejection and file.rejection.successes == 0 for file in files):
         run_id = execution.held_run.run_id
         logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
@@ -234,9 +241,13 @@ async def _judge_earlier_runs(
     # Collect the runs from the newest to the oldest. The rules are then applied in the opposite order.
     runs = []
     for run_id in reversed(run_ids):
+        # `cached` returns JSON, in which each ModelCall has become a list.
         all_calls = [ModelCall(*call) for call in await earlier.cached(_calls_of, run_id)]
+        # `call.models` lists the models for which a call counts. An empty list stands for all models.
         calls = [call for call in all_calls if not model or not call.models or model in call.models]
-        end = last_reply_index.get(run_id, -1)  # the index of the run's last message
+        # `end` is the index in `messages` of this run's last message, or -1 if none is known. So the run can have sent
+        # only the attachments up to `end`.
+        end = last_reply_index.get(run_id, -1)
         has_succeeded = all(call.has_succeeded for call in calls)
         if end < 0 or not has_succeeded:  # an attachment can have come by steering, after the last reply
             end = max(end, index_by_id.get(await earlier.cached(_last_id_of, run_id), -1))
@@ -252,12 +263,14 @@ async def _judge_earlier_runs(
         if not names or (has_succeeded and any(call.names == names for call in calls)):
             break
     for run in reversed(runs):
+        # `judge` updates `rejection` on the attachments, from the outcomes of one run's calls.
         verdicts.judge(*run)
 
 
 async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[ModelCall]:
     """Returns the model calls of a run that have succeeded or were rejected."""
     calls: list[ModelCall] = []
+    # The failures of other steps, and of the agent itself. That code may have called a model without a model step.
     others: list[ModelCall] = []
     has_failed = False
     async for record in earlier.records_of(run_id):
@@ -265,17 +278,21 @@ async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[ModelCall]:
         if _MODEL_STEP.search(str(record.get("step"))):
             calls.append(model_call_of(record))
         elif cause := record.get("failure") or record.get("cause"):
+            # `is_other` makes this weaker evidence: it does not count against an attachment to which a model has
+            # replied.
             others.append(model_call_of({"error": "", "cause": cause})._replace(is_other=True))
 
-    # `call.models` has the called model first, and then the other models for which the call counts. Remove from those
-    # the models that have replied in this run, so that they keep their attachments. A failed run gets no such
-    # exception.
+    # `models[0]` is the model that was called, and `models[1:]` are the models for which its prompt was built (see
+    # `prompt_mark_of`). Suppose that a run builds a prompt for A, gets a reply from A, and also sends the prompt to B,
+    # which rejects it. A must keep the attachments. So remove each model that has replied (`served`) from all
+    # `models[1:]`. A run that has failed gets no such exception.
     served = {call.models[0] for call in calls if call.models and call.has_succeeded and not has_failed}
     for call in calls:
         call.models[1:] = [model for model in call.models[1:] if model not in served]
     # If no model step has failed, other code may have called a model. Its error counts if it blames an attachment.
     if all(call.has_succeeded for call in calls):
         calls += [call for call in others if call.status in REJECTION_STATUSES and call.blamed == "attachment"]
+    # `blamed` names what the error blames, such as "attachment" or "size". It is empty unless the prompt was rejected.
     return [call for call in calls if call.has_succeeded or call.blamed]
 
 

@@ -92,6 +92,8 @@ class Execution:
         self.scopes = Scopes(held_run, writer, journal, self.fatal)
         self.scopes.agent.on_replayed = self._check_replay
         self.open_steps = OpenSteps(held_run)
+        # `provisional` has the streamed texts that must be withdrawn if the run fails. `gate` tracks the running work,
+        # so that a drain knows when it may release the run.
         self.provisional = ProvisionalTexts(writer)
         self.gate = DrainGate(held_run)
         self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
@@ -117,6 +119,7 @@ class Execution:
 
     def new_attempt(self, name: str) -> Attempt:
         """Returns the next attempt at a step. The caller stores its begin."""
+        # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
         self.scopes.leave_to_framework(name)
         self.journal.begun[name] += 1
         attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
@@ -162,6 +165,7 @@ class Execution:
 
         After `time_left` seconds, it cancels the inner steps.
         """
+        # With this flag, no further step begins inside the attempt.
         attempt.is_superseded = True
         # Abandon the waits inside the attempt, because its function has ended.
         self.waits.recheck()
@@ -210,10 +214,12 @@ class Execution:
             return
         give_up = cut_off or current_framework.get().cut_off
         if give_up():
+            # This never returns normally. It waits until the host has released the run.
             await self.gate.hold_back()
 
     async def end_check(self) -> None:
         """In a check, stops the agent before it continues a graph, unless the records of further steps follow."""
+        # `behind` says that the agent's scope has records that this host has not replayed yet.
         if self.held_run.is_read_only and not self.scopes.agent.behind:
             await self.admit()
 
@@ -273,6 +279,7 @@ class Execution:
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
         for attempt in self.scopes.enclosing():
+            # The step then raises the fatal error, even if its function catches that error.
             attempt.fails_run = True
         return self.fatal.fail(error)
 
@@ -282,6 +289,7 @@ class Execution:
         self.waits.end_agent(returned=returned)
         if returned:
             with suppress(RunlogError):  # the run fails with that error anyway
+                # `caught_up` waits until this host has replayed all records of the agent's scope.
                 await self.scopes.agent.caught_up()
         await self.open_steps.finish()
         if returned:

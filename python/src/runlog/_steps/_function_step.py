@@ -4,7 +4,9 @@ The base class `StepCall` returns a stored outcome if there is one. Otherwise th
 stores a `begin` record, calls the function, and then stores one of three records: the value, the final failure, or
 `retry`. After `retry`, the step waits for its backoff and begins the next attempt.
 
-An "escaped" name is a step's name after `escape`, without its scope prefix and its number.
+An "escaped" name is a step's name after `escape`, without its scope prefix and its number. A scope is the code that
+calls a step: the agent, or the function of another step. Its `order` replays the recorded calls and results of that
+scope. `execution.fatal` holds the error with which the run must fail, and `fatal.check()` raises it if there is one.
 """
 
 import asyncio
@@ -95,9 +97,11 @@ class _FunctionStep(StepCall):
             # After a failed attempt, on this host or an earlier one, wait until the next attempt is due.
             if (until := execution.journal.retry_times.pop(self.name, None)) is not None:
                 await execution.waits.wait(Wait(self.name, execution.surroundings(), until, is_retry=True))
+            # `admit` waits until a new step may begin. A host that shuts down leaves the attempt to the next host.
             await execution.admit()
             attempt = execution.new_attempt(self.name)
             attempt.repeat = self._repeat
+            # A host that shuts down keeps the run while this block runs.
             with execution.gate.running(attempt):
                 record, raised = await self._attempt(attempt, begin)
             if "retry" not in record:
@@ -112,7 +116,9 @@ class _FunctionStep(StepCall):
             # `once` marks a step that must not run again after a crash.
             begin = begin | {"once": True}
         # Inside a graph, the idempotency key depends on a checkpoint that may not be stored yet. Waiting for the
-        # `begin` ensures that the checkpoint is in the log before the function runs.
+        # `begin` ensures that the checkpoint is in the log before the function runs. And a later host may discard a
+        # stored model reply that nothing has used. If this step may use one (`acts_on_reply`), only its `begin`
+        # prevents that.
         may_defer = self._repeat and not attempt.framework_scope and not self.order.replies.acts_on_reply(self.name)
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
         try:
@@ -120,6 +126,7 @@ class _FunctionStep(StepCall):
         except BaseException as error:
             # A cancel, a framework's pause or the run's fatal error: the attempt gets no outcome.
             if not isinstance(error, Exception) or not self._is_outcome(error):
+                # This withdraws the text that the attempt has streamed.
                 attempt.abandon()
                 raise
             if attempt.has_output:  # the user's code has returned, so it must not run again
@@ -142,6 +149,7 @@ class _FunctionStep(StepCall):
         """Calls the user's function, and returns its value when the steps inside it have been replayed."""
         execution, call_id, options = self.execution, self._call_id, self._options
         execution.fatal.check()
+        # `execution.calls` says for each tool call whether it has a result.
         if call_id and execution.calls.get(call_id):
             # The tool call has a result, and the log would reject a second one. So fail before the tool has its effect,
             # unless that result is only a placeholder that was published for a model request.
@@ -163,6 +171,7 @@ class _FunctionStep(StepCall):
         except Exception:
             if execution.held_run.has_stopped:  # the function has turned its cancel into another exception
                 raise asyncio.CancelledError from None
+            # `fails_run` says that an inner step has raised the run's fatal error, which the function may have caught.
             if attempt.fails_run:
                 execution.fatal.check()
             raise
@@ -211,6 +220,7 @@ class _FunctionStep(StepCall):
         return await self._await_append(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, fields: JsonObject) -> JsonObject:
+        # For a model call, `prompt_mark` names the prompt's attachments. Later runs look for rejected ones there.
         record = attempt.record(**fields, **attempt.prompt_mark)
         storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._await_append(attempt, record, storing)

@@ -6,6 +6,14 @@ that has already begun to take messages wins, even if another branch has finishe
 
 Normally the replay order gives a new host the same winner. A scope inside a framework has no replay order, so there
 the race stores its winner as the step `%race`.
+
+Terms:
+- `order` is the replay order of the caller's scope, which is the agent or the function of one step. It hands the
+  results of steps to the code one at a time, in the order of the log.
+- `inboxes` (`_race_inboxes.py`) tracks the inbox steps of that scope. Each open one has a "listener". The listener's
+  `owners` are the branches in which the step runs, at any depth, so a race can tell which inboxes belong to a loser.
+- `cancel_during(wait)` awaits `wait`. If this task is cancelled meanwhile, it returns the CancelledError instead of
+  raising it, and otherwise None. The race needs that to deliver taken messages before it gives in to the cancel.
 """
 
 import asyncio
@@ -52,12 +60,14 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
     # End the inboxes of the other branches. Those that are taking messages may still return them.
     finished = [racer for racer in candidates if racer.done()]
     unfinished = [racer for racer in candidates if not racer.done()]
+    # `dismiss` also adds the branches to `inboxes.losers`, whose later inbox steps are cancelled at once.
     listeners = inboxes.dismiss(unfinished)
     cancel = await _deliver(execution.scopes, listeners, unfinished) or cancel
     # The program can still await the tasks that it has passed in, so their later inboxes must work.
     inboxes.losers -= set(racers) - set(started_here)
 
-    # A branch with messages wins. It even wins against a cancel of the race, which is then delivered later.
+    # A branch whose inbox has returned messages wins. It even wins against a cancel of the race, which is then
+    # delivered later.
     with_messages = [
         racer for racer in (*unfinished, *finished) if racer in inboxes.with_messages and _has_returned(racer)
     ]
@@ -66,6 +76,7 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
             racer.cancel()
         if not with_messages:
             raise cancel
+        # Return the messages now. The task gets the cancel at its next `await`.
         cancel_again(cancel)
     winner = (with_messages or finished)[0]
     index = racers.index(winner)
@@ -80,9 +91,11 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
 
 def _store_winner(execution: Execution, step: str, index: int, dismissed: list[int]) -> None:
     """Stores the index of the winner, and the indexes of the branches whose inboxes were dismissed."""
+    # `stream` appends in the background.
     execution.writer.stream(step_record({"begin": step}))
     record = {"step": step, "value": index, "dismissed": dismissed}
     execution.writer.stream(step_record(record))
+    # If the step around this race runs again on this host, it must find the same winner.
     execution.journal.add_inner_outcome(record)
 
 
@@ -92,8 +105,11 @@ def _store_losses(execution: Execution, losers: set[Racer], started_here: list[R
     A step is `awaitable` if the program has passed in its task, because the program can still await that task.
     """
     order = execution.scopes.order()
+    # `last_outcome` is the step whose result the code has got last, which has decided the race. While the order is
+    # `behind`, this host only replays what an earlier host has done, so it stores nothing.
     if not order.last_outcome or order.behind:
         return
+    # `callers` has, for each open step, the branches and tasks in which it runs.
     for step, callers in [*execution.callers.items()]:
         if scope_of(step) == scope_of(order.last_outcome) and (lost := losers.intersection(callers)):
             del execution.callers[step]
@@ -105,6 +121,7 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
     """Starts a task for a branch that is not a task yet."""
 
     async def run(caller: Racer) -> Any:
+        # Each step that the branch calls reads this context variable, and so learns in which branches it runs.
         racers_around.set((*racers_around.get(), caller, this_task()))
         return await branch
 
@@ -122,7 +139,10 @@ async def _deliver(scopes: Scopes, listeners: list[Listener], unfinished: list[R
     """
     inboxes, order = scopes.inboxes(), scopes.order()
     cancel = None
+    # While `deciding` is above 0, the order delays each new result of the scope by some iterations of the event loop.
+    # So the branch with the messages returns before another result can overtake it.
     order.deciding += 1
+    # `ended` is set when the listener's inbox step has returned or raised.
     for listener in listeners:
         while not listener.ended.is_set():
             cancel = await cancel_during(listener.ended.wait()) or cancel
@@ -139,6 +159,9 @@ def _name_for_winner(scopes: Scopes) -> str:
     if isinstance(order, ReplayOrder):
         return ""
     name = scopes.next_name("%race")
+    # `_store_winner` writes this step directly, so no order may wait for its call. `forget` removes it from this
+    # scope's order. `leave_to_framework` removes it from the agent's order, where it can be after an early crash in a
+    # graph.
     order.forget(name)
     scopes.leave_to_framework(name)
     return name

@@ -103,6 +103,7 @@ class Scopes:
 
     def is_next(self, escaped: str) -> bool:
         """Returns whether the caller can call a step without diverging: it is recorded, or the replay is over."""
+        # An order is `behind` while it has records of earlier hosts that this host has not replayed.
         return not self.order().behind or self.is_recorded(escaped)
 
     def is_recorded(self, escaped: str) -> bool:
@@ -148,6 +149,7 @@ class Scopes:
         The step can be in that order if a host has died before it stored the first record of a graph.
         """
         if current_framework.get() is not _NO_FRAMEWORK:
+            # After `forget`, the agent's order no longer waits for the call or the result of this step.
             self.agent.forget(name)
 
     def _warn_of_order(self, step: str) -> None:

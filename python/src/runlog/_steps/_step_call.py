@@ -7,6 +7,11 @@ A step ends with an outcome: a record with its value or its error. `StepCall.fin
    did not complete. The call copies the outcome.
 3. A crash has cut the step off, and the step must not repeat. The call stores that it was interrupted.
 4. Otherwise the subclass produces a new outcome.
+
+`self.order` is the replay order of the calling code's scope, which is the agent or the function of another step. It
+hands results to that code one at a time, in the order of the log: `stored_result` waits for the turn of a replayed
+result, and `new_result` for that of a result that this host has just stored. `execution.fatal` holds the error with
+which the run must fail, and `fatal.check()` raises it if there is one.
 """
 
 import asyncio
@@ -66,12 +71,14 @@ class StepCall(ABC):
             fatal.late_calls += 1
             if fatal.late_calls > _MAX_LATE_CALLS:
                 execution.held_run.stop(fatal.error)
+        # `rejection` returns an error if no step may begin any more, and `reject` raises it.
         if rejection := open_steps.rejection(self._outer):
             await open_steps.reject(rejection)
 
         # Register the step: for the end of the run, for the decision to release the run, and for races.
         running = open_steps.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
+        # `racers_around` has the branches of `Run.race` in which the caller runs. So a race can find its losers' steps.
         execution.callers[self.name] = (*racers_around.get(), this_task())
         try:
             # The probe lets a crash test end this host at the step.
@@ -86,13 +93,16 @@ class StepCall(ABC):
             execution.waits.end_step(self.name, of_agent=not self._outer)
             open_steps.end(running)
         # Only an abandoned wait gets here: the agent or the outer step has returned without awaiting it.
+        # The count stops a task that keeps catching the cancel and calling steps.
         await open_steps.count_rejection()
         raise asyncio.CancelledError
 
     async def finish(self) -> Any:
         """Returns the step's result, from one of the four sources that the module's docstring lists."""
         journal, earlier = self.execution.journal, self._earlier_step()
-        # A retry of a run inherits some outcomes as optional. They are outside the replay order.
+        # A retry of a run inherits some outcomes as optional: the agent need not call those steps. `forget` removes
+        # such a step from the replay order. If the node has numbered these outcomes (`has_turns`), they still return in
+        # the order of their `turn`.
         if journal.is_optional(self.name):
             self.order.forget(self.name)
             if journal.has_turns:
@@ -200,6 +210,7 @@ class StepCall(ABC):
 
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the value in an outcome, or raises its error. An interrupted tool returns a message instead."""
+        # `Run.race` reads this to learn which step has decided a race.
         self.order.last_outcome = self.name
         if record.get("interrupted") and self._call_id is not None:
             return failed_result(record)

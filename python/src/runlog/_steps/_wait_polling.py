@@ -33,12 +33,14 @@ class WaitPoller:
 
     async def check_new(self) -> None:
         """Creates the children of new calls, and checks the inbox for new waits."""
+        # `distinct` lists the open waits, but only one of the running children outside steps and frameworks.
         waits = self._waits.distinct()
         began = self._clock.now()
         new = [wait for wait in waits if not wait.checked]
         if calls := {wait.call["key"]: wait for wait in new if wait.call}:
             states = await self._requests.create_children([wait.call for wait in new if wait.call])
             self._record_ended_calls(states, calls)
+        # `is_watched` is true for an inbox that needs to learn of a message.
         if any(wait.is_watched for wait in new) and await self._requests.has_message():
             self._record_message(new)
         for wait in new:
@@ -121,6 +123,7 @@ class WaitPoller:
         """Records in the inboxes that a message has arrived, now or at `latest` if that is earlier."""
         now = self._clock.now()
         for wait in waits:
+            # `wait.message` says that the wait is an inbox that the agent still awaits.
             if wait.message:
                 wait.happened = min(wait.happened, now, latest)
             elif wait.is_unawaited:  # this inbox takes nothing, so warn unless another inbox takes the message

@@ -90,6 +90,7 @@ class WaitRequests:
         """Creates children in one request. If the node rejects it, this bisects the list to find the invalid calls."""
         post = partial(self._send, "POST", "/calls", raises=_WRONG_CALL)
         try:
+            # If a proxy rejects the request, `look_up` finds out whether an earlier attempt has created the children.
             response = await post({"calls": calls}, look_up=partial(look_up_calls, post, calls))
             states: list[JsonObject] = response["calls"]
         except RunlogError as error:
@@ -122,6 +123,7 @@ class WaitRequests:
         try:
             return await nodes.when_upgraded(send, f"run {run_id} waits until the nodes have a newer version")
         except RunlogError as error:
+            # CallInDoubt says that an earlier attempt can still create a child. So the step must not just fail.
             if error.code in raises and not isinstance(error, CallInDoubt):
                 raise
             self._held_run.stop(error)

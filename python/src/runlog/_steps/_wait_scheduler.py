@@ -6,6 +6,10 @@ and a host replays it. During a short wait, the host keeps the run and polls.
 A wait is for a time, a message (an inbox) or a child run (a call). A run that keeps its host while it waits for
 children gives up its concurrency slots, so that the children can run. A wait is "abandoned" if the code that began it
 has returned without awaiting it. A "part" is a unit of a framework that runs like a step, such as a graph node.
+
+`gate` tracks the running work for a graceful shutdown (a drain). `gate.steps` has the running attempts and parts, and
+`gate.holds_back` says that a new step is being left to the next host. A wait is `checked` when the cluster has been
+asked about it once. `held_run.probe` does nothing, except in a crash test, where it can end the host.
 """
 
 import asyncio
@@ -273,7 +277,8 @@ class Waits:
         is_inside_step = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
         # If nobody awaits any of the waits, the agent is busy with something that runlog does not see.
         has_reacted = has_reacted and not all(wait.is_unawaited for wait in waits)
-        # Releasing would lose a running function, and a pending asyncio timeout would never expire.
+        # Releasing would lose a running function, and a pending asyncio timeout would never expire. The cluster wakes
+        # only a run that a `claim` of `serve` has assigned.
         if (
             held_run.claim
             and has_reacted
@@ -286,6 +291,8 @@ class Waits:
                 return True
             # This event loop may have a timeout that we cannot see. So keep the run while the host has a free slot.
             if hides_timers(held_run):
+                # A "lasting" host keeps serving when it has no work. `watchers` are set when its last free slot is
+                # taken.
                 if held_run.has_lasting_host and held_run.slots and held_run.slots.free and not held_run.draining:
                     held_run.slots.watchers.add(self._changed)
                     return False

@@ -57,7 +57,9 @@ class _WaitStep(StepCall):
 
     async def _produce(self, begin: JsonObject) -> Any:
         execution = self.execution
+        # `admit` waits until a new step may begin. A host that shuts down leaves the step to the next host.
         await execution.admit()
+        # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
         execution.scopes.leave_to_framework(self.name)
         # If an earlier host has begun the wait, keep its deadline. Otherwise store the `begin` with a new one.
         if stored := execution.journal.begins.get(self.name):
@@ -66,6 +68,7 @@ class _WaitStep(StepCall):
             if self._until is not None:
                 begin |= execution.held_run.clock.wait_fields(self._until)
             execution.journal.add_record(begin)
+            # `commit_shared` lets the record share an append with other events, and returns when it is stored.
             await execution.writer.commit_shared(step_record(execution.with_host(begin)))
         try:
             record = await self._wait()
@@ -142,16 +145,18 @@ class _InboxStep(_WaitStep):
 
     def __init__(self, execution: Execution, escaped: str, until: int | None, listens: bool) -> None:
         super().__init__(execution, escaped, until)
+        # `race_of_caller` returns a function that guesses whether this task has lost a race other than `Run.race`.
         self._has_lost: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._cancel: asyncio.CancelledError | None = None
         journal = execution.journal
-        # A race cancels a losing inbox through its listener, unless the log has the inbox's result (`is_taking`).
+        # `Run.race` cancels a losing inbox through its listener, unless the log has the inbox's result (`is_taking`).
         self._listener = Listener(is_taking=self.name in journal.finished and self.name not in journal.cancelled)
 
     async def finish(self) -> Any:
         inboxes = self.execution.scopes.inboxes()
         with inboxes.opened(self._listener):
             if inputs := await super().finish():
+                # `owners` are the race branches in which this step runs. A branch with messages wins its race.
                 inboxes.with_messages.update(self._listener.owners)
         # A cancel arrived while the messages were being stored. Return them, and deliver the cancel afterwards.
         if self._cancel:
@@ -192,6 +197,7 @@ class _InboxStep(_WaitStep):
             try:
                 if inbox["events"]:
                     self._listener.is_taking = True
+                    # If this task is cancelled during the append, `commit_inbox` finishes it, and returns the cancel.
                     self._cancel = await execution.writer.commit_inbox(events)
                 else:
                     await execution.writer.commit(events)
@@ -212,6 +218,8 @@ class _InboxStep(_WaitStep):
         An agent often stops awaiting the inbox when another step ends. The inbox must not have taken a message by then.
         """
         writer = self.execution.writer
+        # `commits` counts the appends that steps have awaited. Wait until they are stored, and until the code has
+        # reacted to their results (`handed_over`). Repeat that if a step has begun another append meanwhile.
         for _ in range(_MAX_YIELDS):
             before = writer.commits
             await writer.commits_stored()

@@ -2,6 +2,9 @@
 
 A streamed reply has a start event, many deltas and a stop event for each content block. For the step record, these
 become one entry `{"index", "content_block", "deltas"}`, in which deltas of the same type are concatenated. All other
+
+The class implements `WireFormat` (`_wire.py`). It sends text and reasoning to the run's readers through `live_events`.
+`live_events.tool()` only reserves the position of a built-in tool call, whose events are written later.
 events are stored as they are, except `ping`. `replay` turns the entries into events again.
 """
 
@@ -38,6 +41,9 @@ class Anthropic(WireFormat):
     """Keeps the events of a stream, but each block as one entry with its `deltas`."""
 
     name, provider, has_event_names = "anthropic", "anthropic", True
+    # These patterns let `_stream_compaction.py` merge consecutive events. They match the paths of an event's fields.
+    # `grows` has the texts that the next event continues. `model_output` has all fields with output of the model: an
+    # event with an unknown field there is not merged.
     deltas = DeltaPatterns(grows=r"^\.delta\.(text|thinking|partial_json)$", model_output=r"^\.delta\.")
 
     def __post_init__(self) -> None:
@@ -47,6 +53,10 @@ class Anthropic(WireFormat):
         self._usage: JsonObject = {}
 
     def continued(self) -> list[str]:
+        """Returns the id of the reply that the request continues, if the provider keeps the conversation.
+
+        The id goes into the name of the request's step, because the request itself then lacks the earlier messages.
+        """
         return [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
 
     def inputs(self) -> Iterator[Input]:
@@ -98,6 +108,7 @@ class Anthropic(WireFormat):
         return self.is_over and bool(self._message)
 
     def joined(self) -> list[JsonObject]:
+        """Returns the form of the stream that the step record stores."""
         return self._entries
 
     def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
@@ -194,4 +205,5 @@ def _block_of(begun: JsonObject, deltas: list[JsonObject]) -> JsonObject:
 
 def _call_of(block: JsonObject, deltas: list[JsonObject]) -> Call:
     streamed = "".join(delta.get("partial_json", "") for delta in deltas)
+    # `Call.arguments` is JSON text. Without streamed pieces, `to_text` serializes the block's input.
     return Call(block.get("id"), block.get("name", ""), streamed or to_text(block.get("input") or {}))

@@ -48,6 +48,7 @@ class ExtraEvents:
 
         It lists the deferred extras in `stored["late"]`, and the tool calls without a result in `stored["openCalls"]`.
         """
+        # `taken` has the ids of all tool calls of this run.
         taken = self._execution.shared(Scopes).call_ids
         characters = count = 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
@@ -86,6 +87,7 @@ class ExtraEvents:
         held_run = self._execution.held_run
         published = self._execution.journal.published_keys  # the keys that any host has appended as `shown`
         # There is nothing to write if no extra was deferred, or if the step was stored by another run.
+        # A read-only host, which only checks a replay, writes nothing either.
         if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
             return
         extras = extras_of(wire_of(request, stored))

@@ -30,6 +30,7 @@ def run_of_caller() -> Run[Any] | None:
     bound_scope = context.get(bound_to)
     if attempt and attempt.returned and bound_scope is attempt.step:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
+    # The adapter of a framework, or the step of a model call, has set the context itself. So it needs no warning.
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
     if not bound_scope and not is_in_adapter:
         _warn_of_other_agents(run._execution.held_run if run else None)
@@ -42,6 +43,8 @@ def _warn_of_other_agents(callers_run: HeldRun | None) -> None:
     The worker of a shared queue has the context of the run that has started it, whichever run a job comes from.
     """
     if callers_run:
+        # `is_bound` says that the program has bound all its calls in a run. A call cannot belong to such a run by
+        # mistake.
         callers_run.is_bound = False
     if all(other is callers_run or other.is_bound for other in working_runs.copy()):
         return
@@ -58,6 +61,7 @@ def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str
     if not rejection and running_loop() is execution.held_run.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"
+        # `fail` makes the run fail, even if the error is caught.
         rejection = execution.fail(RunlogError("blocking_call", f"{detail}, or call it through asyncio.to_thread"))
     if rejection:
         work.close()

@@ -123,6 +123,7 @@ class EarlierCalls:
         messages = objects_in(self._execution.branch["messages"])
         # A stored denial does not count as a result, so its tool call stays in the list.
         with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
+        # `earlier.tools` has the tools that began in runs which resumed the same interrupts, and did not complete.
         begun = {tool.call_id for tool in journal.earlier.tools}
         replies = [one for one in reversed(messages) if one.get("role") == "assistant"]
         # Each tool call by its id, with its age, which is the number of replies after it.
@@ -139,6 +140,7 @@ class EarlierCalls:
             function = call.get("function") or {}
             name, arguments = function.get("name", ""), function.get("arguments", "")
             interrupt_state = next((state for state in _INTERRUPT_STATES if (id, state) in interrupts), None)
+            # `has_decisions` says that this run resumes interrupts.
             is_due = journal.has_decisions or age == 0
             calls.append(EarlierCall(id, name, arguments, interrupt_state, has_begun=id in begun, is_due=is_due))
         return calls
@@ -153,6 +155,8 @@ class EarlierCalls:
         by_interrupt = {one.id: one for one in decisions}
         found = []
         for entry in reversed(earlier_interrupts):
+            # `logged_id` hashes an id that is too long for the log. `without_suffix` removes the suffix, such as `--2`,
+            # that a transcript adds to a reused id.
             named = logged_id(entry["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, without_suffix(id))), None)
             # If several interrupts have the same id, only the newest one gets the decision.

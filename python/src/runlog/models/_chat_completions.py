@@ -2,6 +2,9 @@
 
 A streamed reply is a series of chunks, each with a small delta. For the step record, `Chat` joins them into one chunk
 with the whole message. `replay` splits that chunk again, in the way that programs expect of a stream.
+
+The class implements `WireFormat` (`_wire.py`). It sends text and reasoning to the run's readers through `live_events`.
+`live_events.tool()` only reserves the position of a built-in tool call, whose events are written later.
 """
 
 from collections.abc import Iterator
@@ -35,6 +38,11 @@ class Chat(WireFormat):
     """Joins a stream into one chunk."""
 
     name, provider, last_event = "chat", "openai", "[DONE]"
+    # These patterns let `_stream_compaction.py` merge consecutive chunks. They match the paths of a chunk's fields.
+    # - `grows`: what the next chunk continues: text, refusal, reasoning, tool arguments and log probabilities.
+    # - `model_output`: all fields with output of the model. A chunk with an unknown field there is not merged.
+    # - `counts`: bookkeeping and random padding. A merged chunk keeps the newest value.
+    # - `substreams`: the indexes of choices and tool calls. Only chunks with the same indexes are merged.
     deltas = DeltaPatterns(
         grows=r"^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
         r"|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$",
@@ -81,6 +89,7 @@ class Chat(WireFormat):
         `finish_reason` is not enough, because some servers send none. `[DONE]` is not enough, because a gateway can add
         it to half a reply. So the usage must have arrived, too, if the request has asked for it.
         """
+        # `is_over`, below, says that `[DONE]` has arrived.
         has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
         if all(choice.has_ended() for choice in self._choices.values()):
             return bool(self._choices) and (has_usage or self.is_over)
@@ -93,6 +102,7 @@ class Chat(WireFormat):
         return self._head | {"choices": [{"message": choice.delta} for _, choice in sorted(self._choices.items())]}
 
     def joined(self) -> list[JsonObject]:
+        """Returns the form of the stream that the step record stores: one chunk with the whole reply."""
         return [self._head | {"choices": [choice.joined() for _, choice in sorted(self._choices.items())]}]
 
     def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
@@ -123,6 +133,7 @@ class Chat(WireFormat):
         thoughts = [text for part in objects_in(content) for text in texts_of(part.get("thinking"))]  # of Mistral
         details = [one.get("text") or one.get("summary") for one in objects_in(delta.get("reasoning_details"))]
         reasoning = delta.get("reasoning_content") or delta.get("reasoning") or delta.get("reasoning_text")
+        # A different second argument begins a new message. So reasoning after the text gets a message of its own.
         self.live_events.reasoning(reasoning or text_of(details) or text_of(thoughts), has_text)
         for tool in objects_in(delta.get("executed_tools")):
             self.live_events.tool(tool.get("index"))
@@ -261,6 +272,9 @@ def _call_of(call: JsonObject) -> Call:
     kind = _kind_of(call)
     called = call.get(kind) or {}
     arguments = called.get(_ARGUMENTS[kind]) or ""
+    # `Call.arguments` is JSON text. The input of a custom tool is free text, which `to_text` quotes as a JSON string.
+    # The arguments of a function are usually JSON text already, so `as_text` serializes them only if they are no
+    # string.
     return Call(call.get("id"), called.get("name", ""), to_text(arguments) if kind == "custom" else as_text(arguments))
 
 

@@ -97,6 +97,7 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         caller = asyncio.get_running_loop()  # the tool's connections can belong to it
         use = tool.use(arguments, named)
         work = tool.perform(run._execution, use, lambda _: in_loop(caller, tool.call(arguments, named)))
+        # Steps run in the host's event loop, which can belong to another thread than the caller's.
         return await run._on_host(work)
 
     @functools.wraps(fn)
@@ -139,6 +140,7 @@ class _Tool:
         async def function(step: Step) -> Any:
             return await work(step)
 
+        # `name` is the name of the step. `call_id` is None if the result goes to no tool call of the conversation.
         name, call_id = await match_call(execution, use)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
         repeat = self._options.repeat and call_id not in execution.shared(EarlierCalls).denied

@@ -2,6 +2,9 @@
 
 A streamed reply is a series of partial responses. For the step record, `Gemini` joins them into one response.
 `replay` splits that response into chunks again.
+
+The class implements `WireFormat` (`_wire.py`). It sends text and reasoning to the run's readers through `live_events`.
+`live_events.tool()` only reserves the position of a built-in tool call, whose events are written later.
 """
 
 import itertools
@@ -39,6 +42,11 @@ class Gemini(WireFormat):
     """Joins a stream into one response."""
 
     name, provider = "gemini", "google"
+    # These patterns let `_stream_compaction.py` merge consecutive chunks. They match the paths of a chunk's fields.
+    # - `grows`: the text that the next chunk continues.
+    # - `model_output`: all fields with output of the model. A chunk with an unknown field there is not merged.
+    # - `counts`: bookkeeping. A merged chunk keeps the newest value.
+    # - `substreams`: the index of a candidate. Only chunks with the same index are merged.
     deltas = DeltaPatterns(
         grows=r"^\.candidates\.content\.parts\.text$",
         model_output=r"^\.candidates\.(?!safetyRatings)",
@@ -82,6 +90,7 @@ class Gemini(WireFormat):
         return bool(self._candidates) and all(one.get("finishReason") for one in self._candidates.values())
 
     def joined(self) -> list[JsonObject]:
+        """Returns the form of the stream that the step record stores: one response with the whole reply."""
         candidates = [candidate for _, candidate in sorted(self._candidates.items())]
         return [self._head | ({"candidates": candidates} if candidates else {})]
 
@@ -110,6 +119,7 @@ class Gemini(WireFormat):
 
     def calls(self) -> list[Call]:
         calls = objects_in([part.get("functionCall") for part in _parts_of(self._candidates.get(0, {}))])
+        # `Call.arguments` is JSON text, so `to_text` serializes the object.
         return [Call(call.get("id"), call.get("name", ""), to_text(call.get("args") or {})) for call in calls]
 
     def tokens(self) -> list[JsonObject]:

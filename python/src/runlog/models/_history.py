@@ -57,6 +57,7 @@ async def history_for(
 
     query = {"format": format, "maxChars": max_chars, "model": model}
     conversation = run._execution.branch["messages"]
+    # `_on_host` runs the work in the host's event loop, which can belong to another thread than the caller's.
     prompt = await run._on_host(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
     # If messages were left out and only instructions remain, not even the newest message has fitted.
@@ -78,6 +79,7 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     nodes, held_run = execution.nodes, execution.held_run
     # `end` is the offset up to which the prompt includes the results that this run has given to earlier tool calls.
     end = await execution.shared(EarlierCalls).store_denials() or {}
+    # `view` has the query parameters that select this run's conversation.
     query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     # While the prompt is read, prefetch the data that `read_rejected` needs.
     ahead = asyncio.create_task(read_ahead(execution, conversation))

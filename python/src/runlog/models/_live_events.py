@@ -79,6 +79,7 @@ class LiveEvents:
     def _next_text(self, attempt: Attempt) -> None:
         if attempt.text.started:
             self._message_count += 1
+        # This makes `attempt.text` a new message, if the current one has begun.
         attempt.next_text()
 
     def _reasoning_message(self, attempt: Attempt, part: Hashable) -> LiveMessage:

@@ -7,6 +7,8 @@
 
 A "silent" reply is stored, but kept out of the conversation. A "retrieval" is a request that polls for a response
 which OpenAI computes in the background. Only the first retrieval that finds it finished counts as a new reply.
+
+`execution.shared(SomeClass)` returns the run's only instance of that class.
 """
 
 import asyncio
@@ -84,6 +86,7 @@ def run_for_request() -> Run | None:
     """Returns the run to which the caller's request belongs, or None if it passes through."""
     if not (run := run_of_caller()):
         return None
+    # This turns off the warning that no request has used the run's transport.
     run._execution.shared(TransportUse).has_request = True
     context = context_of_caller()
     # `enclosing` is a generator that reads context variables, so it must be consumed in the caller's context.
@@ -106,6 +109,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def call_model(step: Step) -> StoredReply:
+        # `_work` is the attempt behind the step. With `is_model_call`, requests inside it get no steps of their own.
         attempt = step._work
         attempt.is_model_call = True
         await _store_built_in_results(execution, await built_in_tools.results_in(request.body))
@@ -122,6 +126,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
 
     # Get the reply. If an earlier host has stored the step, `perform` returns its value and skips `call_model`.
     try:
+        # The name comes from hashes of the request, so a new host finds the stored reply to the same request.
         name = await scope.names.name_for(request.digests)
     except RunlogError as error:
         raise execution.fail(error) from None
@@ -129,6 +134,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
     if stored.get("signedWith") != setup:
         # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
         execution.shared(EarlierThinking).expect_stale(stored)
+    # This writes the events of built-in tools that did not fit into the step's append.
     await built_in_tools.finish(request, stored)
 
     await _register_tool_calls(execution, request, stored, results, is_silent=is_silent)
@@ -179,6 +185,7 @@ async def _register_tool_calls(
     scopes = execution.shared(Scopes)
     scopes.call_ids.update(calls_by_log_id)
     execution.shared(ResultPairing).expect(request.wire(request.body), stored, position_of(results))
+    # If a parallel reply has an equal tool call, wait until its tool has begun, so that the two are not mixed up.
     await let_equal_calls_begin(scopes, calls_by_log_id.values())
     scopes.expect(_expected_calls(request, stored, calls_by_log_id, is_silent=is_silent))
 

@@ -2,6 +2,10 @@
 
 The last event of a stream repeats the whole reply, as a list of output items. So `Responses` stores only that event,
 and `replay` rebuilds the earlier events from it.
+
+The class implements `WireFormat` (`_wire.py`). It sends text and reasoning to the run's readers through `live_events`,
+where a different second argument begins a new message. `live_events.tool()` only reserves the position of a built-in
+tool call, whose events are written later.
 """
 
 from collections.abc import Iterator
@@ -40,12 +44,19 @@ class Responses(WireFormat):
     """Keeps the last event of a stream, because it has the whole reply."""
 
     name, provider, has_event_names = "responses", "openai", True
+    # These patterns let `_stream_compaction.py` merge consecutive events. The first three match the paths of fields.
+    # - `grows`: what the next event continues.
+    # - `model_output`: all fields with output of the model. An event with an unknown field there is not merged.
+    # - `counts`: bookkeeping and random padding. A merged event keeps the newest value.
+    # - `types`: the types of the events that can be merged at all.
     deltas = DeltaPatterns(
         grows=r"^\.(delta|logprobs)$",
         model_output=r"^\.(?!item_id$|\w+_index$)",
         counts=r"^\.(obfuscation|sequence_number)$",
         types=r"(text|refusal|arguments|input|code|command|diff)\.delta$",
     )
+    # The response repeats these fields of the request. The step record omits them, and each host fills them in again
+    # from its own request.
     echoes = (
         *("instructions", "tools", "tool_choice", "text", "prompt", "input"),
         *("metadata", "user", "safety_identifier", "prompt_cache_key"),
@@ -60,6 +71,10 @@ class Responses(WireFormat):
         self._published_types: dict[int, object] = {}  # the type of each item that readers have got, by its index
 
     def continued(self) -> list[str]:
+        """Returns the id of the response that the request continues, if the provider keeps the conversation.
+
+        The id goes into the name of the request's step, because the request itself then lacks the earlier messages.
+        """
         return texts_of(self.request.get("previous_response_id"))
 
     def inputs(self) -> Iterator[Input]:
@@ -114,6 +129,7 @@ class Responses(WireFormat):
         self.read_frame({"type": _ENDS[0], "response": body})
 
     def joined(self) -> list[JsonObject]:
+        """Returns the form of the stream that the step record stores: only its last event."""
         return [{"type": self._end, "response": self._response}]
 
     def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
@@ -197,5 +213,7 @@ def _frames_of_text(events: str, field: str, text: str) -> tuple[JsonObject, Jso
 
 def _call_of(item: JsonObject) -> Call:
     arguments = item.get(_ARGUMENTS[item["type"]]) or ""
+    # `Call.arguments` is JSON text. The arguments of a function are usually that already, so `as_text` serializes them
+    # only if they are no string. The input of a custom tool is free text, which `to_text` quotes as a JSON string.
     text = as_text(arguments) if item["type"] == "function_call" else to_text(arguments)
     return Call(item.get("call_id"), item.get("name", ""), text)

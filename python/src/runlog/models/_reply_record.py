@@ -50,6 +50,7 @@ class ResponseReader:
         self.wants_more = True
         self.is_new_reply = not request.retrieves
         """Whether to publish the reply and count its tokens. Of the retrievals, only the first finished one is new."""
+        # This collects the frames as the provider sends them, with consecutive deltas merged. The SDK gets those.
         self._sent = SentFrames(self.wire.deltas)
         self._request, self._status, self._headers = request, status, headers
         self._is_error = not 200 <= status < 300
@@ -134,10 +135,12 @@ class ResponseReader:
             return {"body": body}
         if not self.wire.is_complete():
             raise no_reply_error(self._request, "the reply of the provider has ended before it was complete")
+        # `joined` is the compact form of the stream, from which `wire.replay` can make frames again.
         return {"frames": self.wire.joined()}
 
     def _remove_echoes(self, stored: JsonObject) -> list[str]:
         """Empties the fields that the reply repeats from the request, and returns their names."""
+        # `wire.echoes` names these fields. Only OpenAI's Responses API has any, such as `instructions` and `tools`.
         echo = _echo_in(stored) if self.wire.echoes else {}
         names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
         _set_echoes([echo, *(frame.get("response") for frame in self._sent.frames)], names, {})

@@ -74,6 +74,7 @@ class ModelRequest:
         self.wants_array = url.path.endswith(":streamGenerateContent") and url.params.get("alt") != "sse"
         """Whether the response must be a JSON array of frames, instead of server-sent events."""
         self._secrets = sorted(secrets, key=len, reverse=True)
+        # `turn` returns the texts of the last user message, and the number of tool results after it.
         turn = wire(body).turn()
         self.digests = Digests(digest(json.dumps(turn)), *(one[:8] for one in hash_forms(self.text)))
 

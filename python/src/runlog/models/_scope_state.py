@@ -73,6 +73,8 @@ class Scopes:
                 # The step of a tool is named `tool:…`, or `call:…` if it gives no tool call in the conversation a
                 # result.
                 is_tool = attempt.name.rpartition("/")[2].startswith(("tool:", "call:", SUMMARY_STEP))
+                # `replies` knows which recorded model calls of the scope a host may discard, because nothing has used
+                # them.
                 replies = attempt.order.replies if attempt.order else Replies()
                 self._inner[attempt] = self._new(f"{attempt.name}/", replies, is_tool=is_tool)
             yield self._inner[attempt]

@@ -117,6 +117,7 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
     earlier = execution.shared(EarlierCalls)
     # A tool has its own conversation, so a use inside another tool cannot belong to the thread's earlier calls.
     earlier_calls = [] if scopes.is_in_tool() else await earlier.all()
+    # `logged_id` hashes an id that is too long for the log, and leaves any other as it is.
     id = logged_id(use.call_id or "")
     # The transcript adds a suffix to an id that the provider has reused. The library's id lacks that suffix.
     earlier_by_id = next((call for call in earlier_calls if id and id in (call.id, without_suffix(call.id))), None)
@@ -145,6 +146,7 @@ def _free_among(execution: Execution, calls: list[EarlierCall]) -> list[EarlierC
     scopes = execution.shared(Scopes)
     if calls:
         scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
+    # `count_of` says how often this host has called a step with that name in the caller's scope.
     return [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
 
 
@@ -183,6 +185,7 @@ def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], f
     # Different calls fit equally well, so the result could go to the wrong one.
     if is_new and _differ(best):
         return Choice(use.standalone_step, None)
+    # `unclear` has the calls whose decision is neither an approval nor a denial.
     if is_new and call.id in execution.shared(EarlierCalls).unclear:
         advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
         warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)

@@ -176,6 +176,7 @@ class ResultPairing:
         # `published_keys` has this key if any host has copied the result from a request.
         result_key = f"result {call.id}"
         has_result = execution.calls.get(call.id)
+        # A read-only host only checks a replay, and writes nothing.
         if not has_result and not execution.held_run.is_read_only:
             metadata = None
             if is_denied:
@@ -227,7 +228,7 @@ class ResultPairing:
         has_result = execution.calls.get(call.id)
         if has_result:
             return False
-        # The step began in an earlier run, or code on this host is waiting for it.
+        # The step began in an earlier run, or code on this host is waiting for it (`callers` has the open steps).
         if (call.earlier and call.earlier.has_begun) or any(step in f"/{name}" for name in execution.callers):
             return True
         # The step began on an earlier host, and this host has yet to continue it.

@@ -104,6 +104,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reader.stored()
 
         try:
+            # `respond` runs in the host's event loop (`_on_host`). `in_loop` takes the sending back to the caller's
+            # loop.
             work = respond(
                 run, parsed, self._settings, lambda one: in_loop(caller, self._clients.call_outside_run(send, one))
             )

@@ -18,11 +18,13 @@ class TransportUse:
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self.has_request = False
+        # `last_checks` run when the agent has returned and its steps have ended.
         execution.last_checks.append(self._check)
 
     def _check(self) -> None:
         execution, held_run = self._execution, self._execution.held_run
         has_interrupt = any("interrupt" in note for note in execution.notes)
+        # No request is expected of a run that pauses or must fail, or of a read-only check of a replay.
         if self.has_request or has_interrupt or held_run.is_read_only or execution.fatal.error:
             return
         is_continued = held_run.lease_number > 1 or held_run.is_retry  # so it may have skipped all requests

@@ -68,6 +68,8 @@ class Approvals:
 
     async def raise_interrupts(self, result: RunResult, metadata: JsonObject) -> None:
         """Makes the run end as `waiting`, with one interrupt for each approval. Each gets `metadata`."""
+        # The SDK stores only the approvals of agents that it can reach from the first one. `directory_of` returns a
+        # dummy agent that reaches them all.
         set_first_agent(result, directory_of(self._agent))
         state = result.to_state()
         requests = [*_requests_of(state)]
@@ -82,6 +84,7 @@ class Approvals:
             call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
             details: JsonObject = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}
             details["metadata"] = {METADATA: call, **metadata}
+            # A note becomes a part of the run's RUN_FINISHED.
             self._execution.add_note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
     async def resume(self, *, context_lasts: bool) -> RunState[Any] | None:
@@ -143,6 +146,7 @@ class Approvals:
         decisions = [*self._decisions.values()]
         for turn in await self._execution.shared(PausedTurns).remaining():
             decisions += [one for one in turn.decisions.values() if self._has_tool_of(one)]
+        # `last_checks` run when the agent has returned and its steps have ended.
         self._execution.last_checks += [functools.partial(check_performed, self._execution, one) for one in decisions]
 
     def _has_tool_of(self, decision: Decision) -> bool:
@@ -154,6 +158,7 @@ class Approvals:
     def _approval(self, request: _ApprovalRequest) -> _Approval | None:
         """Returns what to tell the SDK about a request, or None if it is still undecided."""
         approval = _approval_of(self._decisions[request.id]) if request.id in self._decisions else None
+        # `earlier` is this call's tool in a run that resumed the same interrupt, and did not complete.
         earlier = self._execution.journal.earlier.tool(request.call_id)
         if earlier and earlier.outcome and not (approval and approval.approved):
             # A failed run has already begun the tool. Approve it: its step will only return the outcome of that run.

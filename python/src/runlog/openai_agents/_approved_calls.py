@@ -36,6 +36,7 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
     edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
     if edited is not None and edited != _arguments(item.arguments):
         cause = f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."
+        # `execution.fail` makes the run fail, even if the agent catches the error.
         raise execution.fail(_EditNotSupported("edit_not_supported", f"{cause} Approve the call as it is, or deny it."))
 
 

@@ -96,7 +96,8 @@ class LiveEvents:
 
     async def time_out(self) -> None:
         """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
-        # Store a timeout for each unfinished tool, except for those whose attempts have timed out on their own.
+        # Store a timeout for each unfinished tool, except for those whose attempts have timed out on their own. An
+        # attempt `is_given_up` if it was cancelled or cut off, even if its function has returned since.
         running = {id: one for id, one in self.attempts.items() if one.is_given_up or not one.returned}
         await asyncio.gather(
             *(
@@ -115,6 +116,8 @@ class LiveEvents:
 
     async def _publish(self, outputs: dict[str, Any]) -> None:
         """Stores a result event for each tool call that lacks one. `outputs` has what the model gets, by call id."""
+        # The order is `behind` while this host has records of earlier hosts left to replay. `is_next` then says whether
+        # the next step with that name is among them.
         is_replaying = self._execution.scopes.order().behind
         if is_replaying and self._execution.scopes.is_next("model"):
             # An earlier host got as far as the next model call, so it has published these results. A later reply can

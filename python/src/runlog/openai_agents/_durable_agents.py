@@ -149,6 +149,7 @@ class DurableCopies:
 
         Other tools, and the copies that this invocation has made, stay the same.
         """
+        # `owns` recognizes the wrapper functions that this invocation has made.
         if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
             return given
         original = original_of(given)

@@ -53,6 +53,7 @@ async def model_step(
     backoff = Backoff(attempts=2 if invocation.live_events else 1, delay=0, when=lambda _: streams[-1].is_broken)
 
     async def call(step: Step) -> JsonObject:
+        # `_work` is the attempt behind the step. With `is_model_call`, a durable transport adds no step of its own.
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _request_body_of(model, request))
@@ -80,11 +81,13 @@ async def model_step(
                 return await perform(execution, name, call, StepOptions(backoff=backoff, recall=recall))
             except StepFailed as failure:
                 # Without a stream, this host has not called the model, and the failure is replayed. Then call the
-                # model again, unless the earlier host went on with other steps after that failure.
+                # model again, unless the earlier host went on with other steps after that failure (then `is_next` is
+                # False).
                 has_failed_here = bool(streams)
                 if has_failed_here or not execution.scopes.is_next(name):
                     raise for_the_sdk(failure) from None
 
+    # Steps run in the host's event loop. Above, `in_loop` takes the model call back to the caller's loop.
     value: JsonObject = await in_loop(execution.held_run.loop, stored_reply())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
     return value, bool(streams)
@@ -163,6 +166,7 @@ class DurableModel(ModelProxy):
         call_model = partial(self._call_model, arguments, options)
         value, _ = await model_step(self._invocation, self.original, ModelArguments(arguments, options), call_model)
         if value.get("held"):
+            # `live_events` publishes the reply when the output guardrails have passed it.
             self._live_events.held_replies.append(value)
         return response_of(value)
 
@@ -189,6 +193,7 @@ class DurableModel(ModelProxy):
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
         # After a broken stream, the retry does not stream, so that the provider's client applies its own retries.
+        # `failures` counts the failed attempts of a step, on all hosts.
         has_broken = self._invocation.execution.journal.failures[attempt.name] > 0
         first, second = (unstreamed, streamed) if has_broken else (streamed, unstreamed)
         try:

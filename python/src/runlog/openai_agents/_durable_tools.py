@@ -75,6 +75,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
         return await _Call(invocation, tool, context, arguments).perform()
 
     durable = copy.copy(tool)
+    # `own` marks the wrapper, so that this invocation does not wrap it a second time.
     durable.on_invoke_tool = invocation.own(invoke)
     durable.needs_approval = _approval_rule(tool)
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
@@ -167,6 +168,7 @@ class _Call:
         """Runs the tool, and returns the value of its step."""
         tool, context = self._tool, self._context
         if live_events := self._invocation.live_events:
+            # If a timeout ends the whole `invoke`, `live_events` stores a timeout for each of these attempts.
             live_events.attempts[self._id] = attempt
         # Parallel tools add to the same usage object. Give this tool a copy, to find out which tokens are its own.
         shared_usage = context.usage
@@ -186,6 +188,7 @@ class _Call:
         if not self._has_run_here:
             self._has_run_here = True
             self._output = output
+        # The tool has had its effect. With `has_output`, an exception from here on does not make it run again.
         attempt.has_output = True
 
         stored = storable(tool, output)
@@ -214,6 +217,7 @@ class _Call:
         if not self._invocation.live_events:
             return {"output": stored, **details}
         if "paused" in details or self._may_be_replaced():
+            # The step then stores no TOOL_CALL_RESULT. `live_events` gives the call its result later.
             attempt.withholds_result = True
             return {HELD: {"output": stored, "metadata": attempt.result_metadata, **details}}
         for name, value in details.items():

@@ -30,6 +30,7 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
     """Returns a copy of a guardrail whose function runs as a step. Such a copy is returned as it is."""
+    # `invocation.own`, below, marks a wrapper function, and `owns` recognizes it.
     if invocation.owns(guardrail.guardrail_function):
         return guardrail
     label = guardrail.get_name()
@@ -68,6 +69,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
 async def _was_no_step(invocation: Invocation, name: str) -> bool:
     """Reports whether an earlier version of this package has run this guardrail without a step."""
+    # `is_next` is False if this host is still replaying, and the records lack this step.
     if invocation.execution.scopes.is_next(invocation.prefix + name):
         return False
     invocation.execution.scopes.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts

@@ -67,6 +67,7 @@ def durable_handoff(
                 recall=record.update,
             )
             if invocation.live_events:
+                # The step has stored the call's result, so `live_events` need not publish one.
                 invocation.live_events.record_result(id)
             if record.get("declined"):
                 raise _Declined(text)
@@ -77,6 +78,7 @@ def durable_handoff(
         return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
 
     copied = copy.copy(handoff)
+    # `own` marks the wrapper, so that this invocation does not wrap it a second time.
     copied.on_invoke_handoff = invocation.own(invoke)
     if describe_failure:
         copied.failure_error_function = lambda context, error: (

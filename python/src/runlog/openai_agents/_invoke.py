@@ -94,6 +94,7 @@ async def invoke(
     invocation = Invocation(caller, config, agent, live_events=live_events)
     copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, live_events, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
+    # `load` applies the context changes of earlier runs.
     context_lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
 
     # Choose the agent that replies first, and build its input.
@@ -121,6 +122,7 @@ async def invoke(
     if state := await approvals.resume(context_lasts=context_lasts):
         later = after_call(messages, approvals.call_id)
         has_later_reply = any(message["role"] == "assistant" for message in later)
+        # `must_go_back` is true if an approved call has not run yet, and so needs the stored state.
         if has_later_reply and not approvals.must_go_back():
             # The model has replied since the interrupt, so the stored state is out of date. Start from the history.
             first = _agent_named(agent, last_handoff(later), current_agent(state))
@@ -128,6 +130,7 @@ async def invoke(
             steering.inserted = []
         else:
             # Continue the stored state. The messages after the interrupt go into the next model call.
+            # `adopt` makes the state refer to the durable copies instead of the user's agents and tools.
             copies.adopt(state)
             live_events.await_results(
                 approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied
@@ -142,6 +145,7 @@ async def invoke(
     live_events.await_input_guardrails(len(guardrails))
     options["run_config"] = _preparing_input(copies.config(), live_events, steering)
     result = await _run(run._execution, copies.agent(first), input, options, live_events)
+    # This makes the run fail at its end if an approved call has not run by then.
     await approvals.require_calls()
     if result.interruptions:
         await approvals.raise_interrupts(result, interrupt_metadata)
@@ -178,6 +182,7 @@ async def _run(
         # If steps may still begin, the run has not stopped. So the cancel comes from a timeout around `invoke`.
         may_begin_steps = not execution.open_steps.rejection(execution.scopes.attempt())
         if may_begin_steps:
+            # Store the timeouts of the running tools, even if another cancel arrives meanwhile.
             await uninterrupted(live_events.time_out())
         raise
     except Exception:

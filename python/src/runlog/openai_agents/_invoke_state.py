@@ -114,6 +114,7 @@ class Invocation:
             token = current_caller.set(running)  # inner agents that `work` starts find their caller here
             cancelled = False
             try:
+                # The tracker adds what the code changes in `context` to the step's record.
                 with tracker.watching(step._work, label):
                     return await in_loop(loop, work(step._work))
             except asyncio.CancelledError:
@@ -122,6 +123,7 @@ class Invocation:
                 cancelled = True
                 raise
             finally:
+                # The same holds if the step has stopped waiting for its function (`is_given_up`), as after a timeout.
                 running.ended = not cancelled and not step._work.is_given_up
                 current_caller.reset(token)
 
@@ -130,6 +132,7 @@ class Invocation:
             tracker.restore(record)
             recall(record)
 
+        # With `may_be_left`, a cancel ends the step even if the user's code keeps running.
         options = StepOptions(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
         try:
             return await in_loop(execution.held_run.loop, perform(execution, self.prefix + name, call, options))

@@ -35,6 +35,7 @@ class DurableSession:
 
     def __getattr__(self, name: str) -> Any:
         method = getattr(self._session, name)
+        # If the tool that started the agent has `ended`, there is no step in which to nest another one.
         if name not in _STEPS or self._invocation.caller.ended:
             return method
 

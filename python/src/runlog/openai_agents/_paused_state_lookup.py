@@ -37,6 +37,7 @@ class PausedTurns:
         """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
         async with self._lock:
             if self._turns is None:
+                # `has_decisions` says that this run resumes interrupts.
                 self._turns = await self._read() if self._execution.journal.has_decisions else []
             return self._turns
 

@@ -17,6 +17,7 @@ async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     """
     current = {one.get("id"): one for one in run.messages}
     branch = [current.get(one["id"], one) for one in run._execution.branch["messages"]]
+    # `files` has each attachment of the branch, with the `index` of its message, and a digest as its `name`.
     files = (await read_rejected(run._execution, branch, model)).files
     kept = {file for file in files if branch[file.index]["id"] in current}
     names_in_messages = {attachment_name(part) for one in run.messages for part in attachments_of(one)}

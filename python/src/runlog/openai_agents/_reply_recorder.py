@@ -72,6 +72,7 @@ class ReplyEvents:
         is_layout_on_text = bool(items) and (self._attempt.text.started or not calls)
         if is_layout_on_text:
             self._attempt.text.start()
+            # `end_metadata` has the metadata for each message's END event, which is stored with the step record.
             self._attempt.end_metadata.setdefault(self._attempt.text.id, {}).update(layout)
         for index, item in enumerate(calls):
             has_layout = index == 0 and not is_layout_on_text

@@ -125,6 +125,7 @@ class _CrashTest:
                 warning = f"in this crash test, {run.label or 'the run'} fails even without a crash: {run.error}"
                 warnings.warn(warning, stacklevel=3)
         fixed_keys = [name for name, keys in wanted.keys.items() if keys == other.keys[name]]
+        # A point's `part` is the step or the graph node at which it lies, such as "step charge#1".
         fixed_parts = {point.part for point in first.points} & {point.part for point in second.points}
         point_ids = [*map(_PointIds(fixed_parts).of, first.points)]
         untried = (self._new_trial(_PointIds(fixed_parts).is_at(point_id)) for point_id in point_ids)
@@ -151,6 +152,7 @@ class _CrashTest:
         ending = (await self._scheduler.endings())[trial]
         if isinstance(ending, str):
             raise CrashTestFailed(f"The run does not end.\n{ending}")
+        # `step_in_set` names a step that was called from a loop over a set of strings or the like.
         if step := next((probe.step_in_set for probe in trial.probes if probe.step_in_set), None):
             raise CrashTestFailed(
                 f"A loop over a set calls the step {step}.\n"

@@ -3,6 +3,9 @@
 The code that executes steps calls a `CrashProbe` wherever a real process could die. `RunProbe` implements these hooks,
 and reports each point to its `Host`. At the chosen point, the host releases its runs, and another host continues them.
 A "node" in this file is a node of a LangGraph graph. A "line" is the user's source location: ` (FILE:LINE)`.
+
+The probe also finds one mistake that no simulated crash can show: steps in a loop over a set of strings. Another
+process iterates over that set in another order, but all hosts of a test share one process. See `_check_for_sets`.
 """
 
 import asyncio
@@ -99,15 +102,20 @@ class RunProbe(CrashProbe):
         self._nodes: list[str] = []  # the namespaces of the running nodes
         self._loops: dict[object, int] = {}  # for each iterator over a set: the items that were left at its first step
         self.held_run.probe = self
+        # If a new host does not call a recorded step, the run fails after a grace period. `is_hurried` shortens that
+        # period from 10 seconds to 2, so that the test fails sooner.
         execution.fatal.is_hurried = True
         host.runs.append(self)
 
     @contextmanager
     def step(self, name: str, *, repeat: bool, ordered: bool) -> Iterator[None]:
+        # Another open step runs in parallel with this one, unless this one is nested inside it.
         self.has_parallel_steps |= any(not name.startswith(f"{other}/") for other in self.open)
         line = self.open[name] = line_of_caller()
         if not repeat:
             self.unrepeatable.add(name)
+        # `ordered` says that a new host must call this step in the recorded order. Only then does the order of a set
+        # matter. The check runs later, because it can inspect the task's loops only while the task is suspended.
         if ordered and (task := asyncio.current_task()):
             self.held_run.loop.call_soon(self._check_for_sets, task, name + line)
         try:
@@ -168,6 +176,11 @@ class RunProbe(CrashProbe):
             self._host.reach(Point(moment, part, self._child, line))
 
     def _check_for_sets(self, task: asyncio.Task[Any], step: str) -> None:
+        """Sets `step_in_set` if the task calls its steps from a loop over a set whose order depends on the process.
+
+        `loops_over_sets` yields the iterators of such loops. An iterator counts only if it advances between two steps.
+        For example, `for name in {"a", "b"}` has 1 item left at its first step, and 0 at its second.
+        """
         for loop in loops_over_sets(task):
             items_left = operator.length_hint(loop)
             if self._loops.setdefault(loop, items_left) != items_left:  # the loop has advanced between two steps

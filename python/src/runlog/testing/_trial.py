@@ -103,8 +103,10 @@ class Trial:
         probe = RunProbe(host, execution, None if run.thread_id == self.thread_id else name)
         self.inputs.setdefault(run.run_id, copy.deepcopy(run._input))
         _current.set((self.effects, host))
+        # An adapter's result object is not JSON. With `result_is_stored`, the adapter registers a substitute for it,
+        # such as the final output. `for_caller` returns that substitute, which the trials can compare.
         is_stored = execution.result_is_stored
-        execution.result_is_stored = True  # adapters then say which part of their result counts
+        execution.result_is_stored = True
         result = await self.agents[name](run)
         probe.result = execution.for_caller(result)
         execution.result_is_stored = is_stored
@@ -130,6 +132,7 @@ class Trial:
                 return None
         if await self._resume_interrupts():
             return None
+        # Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
         await asyncio.gather(*(waits.refresh() for waits in held.values()), return_exceptions=True)
         self._changes_at_check = changes
         timeouts = [run["timeoutAt"] / 1000 - time_of_log() for run in open if "timeoutAt" in run]
@@ -164,6 +167,7 @@ class Trial:
         return [probe for probe in self.probes if not probe.held_run.dropped.is_set()]
 
     def _host_is_idle(self) -> bool:
+        # In each run, all steps only wait, and no append is pending.
         return all(
             probe.execution.waits.is_idle and probe.execution.writer.is_idle and not probe.held_run.has_stopped
             for probe in self._held()
