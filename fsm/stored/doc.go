@@ -23,7 +23,7 @@
 //	threads    thread_head.go, interrupt.go
 //	scheduler  dispatch_codec.go, takeover_codec.go, job*.go, agent_settings.go, schedule_codec.go
 //	streams    stream_head.go, subscription.go
-//	cluster    cluster_members.go, access_key.go, lock.go
+//	cluster    cluster_members.go, access_key.go, named_lock.go
 //	archive    archive_state.go, pack*.go
 //
 // What each node derives from these values:
