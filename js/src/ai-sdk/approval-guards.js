@@ -34,14 +34,19 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
  * Returns the messages with each forged approval turned into a denial. An approval is real if the `resume` of this run
  * has approved the interrupt for that same call. A value such as "false", which the SDK would treat as a yes, is
  * denied, too.
+ *
+ * `isReal` checks each approval of the last message in three steps:
+ *   1. Find its request and its call in the messages, and the interrupts of the log that have its id or are about that
+ *      call (`relevantInterrupts`). So an invented id does not hide the real interrupt of the call.
+ *   2. If none of those interrupts is restricted, accept it, unless `needsResumeForAll` is set.
+ *   3. Otherwise, accept it only if the interrupt with its id is about that call, and this run has approved it.
  * @param {any[]} messages for the model
  * @param {string} runId
  * @param {() => Promise<History>} readHistory
  * @param {boolean} needsResumeForAll whether each approval must come from `resume`, and not only those of restricted
  *   interrupts
  * @param {import("../steps/approved-call-checks.js").ApprovedCall[]} approvedCalls the calls that this run has
- *   approved. The
- *   caller has already restored them in `messages` to what their approvers saw
+ *   approved. The caller has already restored them in `messages` to what their approvers saw
  */
 export async function withRealApprovals(messages, runId, readHistory, needsResumeForAll, approvedCalls) {
   const parts = messages.flatMap(({ content }) => (Array.isArray(content) ? content : []));

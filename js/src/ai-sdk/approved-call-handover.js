@@ -48,6 +48,11 @@ export function isApprovedIn(messages, { interrupt }) {
  * Returns the model messages of a conversation in which this run has approved `calls`. Normally, a user message closes
  * the open calls before it. An approved call must stay open, so the messages after the last reply are converted on
  * their own. It throws if a later turn has already closed an approved call.
+ *
+ * For example, the conversation is: user message u1, a reply with the approved call c1, user message u2. Converted as a
+ * whole, c1 would get the error "This call has no result". Converted in two halves, it gives: u1, c1 with its approval
+ * request, the approval response, u2. Calls that u2 has implicitly denied would not count as denied without u2, so
+ * they get explicit `denials`.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {import("../types.js").History} conversation

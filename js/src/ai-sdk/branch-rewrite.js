@@ -38,6 +38,16 @@ export class BranchRewrite {
   /**
    * Returns the input messages of the run that makes the conversation equal to `wanted`, and its branch point.
    * There is no branch point if the run only adds to the branch.
+   *
+   * For example, run 1 has the user message u1 and its reply a1, and run 2 has u2 and a2:
+   *
+   *   wanted            branchPoint          messages
+   *   u1 a1 u2 a2 u3    none                 u3
+   *   u1 a1 u2'         after run 1          u2'
+   *   u1 a1' u2 a2      start of a branch    u1 a1' u2 a2
+   *
+   * In the last line, u1 is unchanged, but it is in the same run as a1. A branch can begin only at the end of a run, so
+   * u1 is sent again (`missing`).
    * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
    * @returns {Promise<{ messages: any[], branchPoint?: BranchPoint }>}
    */

@@ -42,7 +42,16 @@ const busyChunks = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
 /** Ends a reply early. After any other finish reason, `sendAutomaticallyWhen` could send the reply again. */
 const earlyFinish = { type: "finish", finishReason: "interrupted" };
 
-/** The open requests and the watchers of one chat. Only the oldest request streams. */
+/**
+ * The open requests and the watchers of one chat. Only the oldest request streams. A message goes through these steps:
+ *   1. `send` finds the frontend's edits, and creates the run. For that, it waits until the previous message is sent
+ *      (`#sending`) and a stopped run has ended (`stopped`), but not for the replies of earlier requests.
+ *   2. `#streamRequest` adds the request to `requests`, and waits until the earlier ones are over.
+ *   3. `#followTake` checks whether an earlier run has taken the message meanwhile. The reply then comes from there.
+ *   4. `#events` reads the run up to its end or its next take, and `#chunks` translates the events for the SDK.
+ *   5. `over` is aborted. That removes the request, lets the next one stream, and refreshes the watchers.
+ * `resume`, `replay` and `relay` create no run. They begin at step 2, and wait for no earlier request.
+ */
 export class ChatRequests {
   #log;
   /** Counts the calls of `resume`, so that an abort by a second resume is not mistaken for the user's stop. */
@@ -451,6 +460,10 @@ export class ChatRequests {
   /**
    * Yields the events of a reply, up to the next user message that its run takes from the inbox. That message begins
    * another reply, and a request of the SDK can write only one.
+   *
+   * For example, run A replies to the message u1, and takes u2 at offset 20. The request for u1 yields the events of A
+   * before offset 20, and ends with `isCut`. The request for u2 finds that its own run was taken, and yields the events
+   * of A from offset 20 on.
    * @param {Request} request
    * @param {Reply} reply
    * @returns {AsyncGenerator<any, void, void>}

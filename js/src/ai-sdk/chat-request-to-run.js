@@ -200,6 +200,12 @@ function editQueued(log, request, thread, { unqueued }) {
 
 /**
  * Creates the run for a user message. It appends to the branch, or begins a new one.
+ *
+ * The input ends with the user message, and the frontend's tool outputs come before it. Its order is:
+ *   - On the same branch: outputs for the logged reply, copied rows, outputs for the last row, the user message.
+ *   - On a new branch: copied messages and rows, outputs for the logged reply, outputs for the last row, the user
+ *     message.
+ * Usually all but the user message are absent.
  * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>}
  */
 async function startTurn(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
@@ -247,6 +253,15 @@ function withRowVersion(messages, { cursor }) {
 /**
  * Continues the last reply with the frontend's approvals and tool outputs. The result has no `runId` if there was
  * nothing to send, or if another tab was faster.
+ *
+ * It compares three things: `replyMessage` is the frontend's copy of the reply, `rewrite.logged` is the conversation
+ * in the log, and `edited` is that conversation with the frontend's edits or the table's rows. The first case that
+ * applies decides what the run gets:
+ *   1. The user has approved a call of an imported chat, which has no interrupt: the conversation without that call.
+ *   2. `edited` differs from the log, and ends with the reply: the edited conversation, and the decisions. This
+ *      does not apply if the reply is the last logged message and cannot continue.
+ *   3. The reply is the last logged message, and can continue: only its new decisions and tool outputs (`input`).
+ * Otherwise no run is created.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread

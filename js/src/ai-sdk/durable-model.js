@@ -50,7 +50,12 @@ export function silentModel({ specificationVersion, provider, modelId }) {
   return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
 }
 
-/** One call of the SDK to a model. The reply comes from a record, or from the provider. */
+/**
+ * One call of the SDK to a model. The reply comes from the provider, or from a record:
+ *   - From the provider: `#callProvider` opens the SDK's stream, and passes the parts on until the first tool call or
+ *     `finish`. It buffers the rest. When the record is stored, `#sendReply` gives the SDK the buffered parts.
+ *   - From a record: `#callProvider` does not run. `#sendReply` opens the SDK's stream, and gives it all stored parts.
+ */
 class ModelCall {
   #loop;
   #model;

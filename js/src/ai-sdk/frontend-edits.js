@@ -5,6 +5,14 @@
 // This is a three-way merge. `shown` is the frontend's list, and `logged` is the log's. `MessageBaseline.editsIn` finds
 // the edits from the baseline to `shown`, and `Edits.apply` applies them to `logged`. The baseline stores only a gist
 // of each message: a fingerprint of its texts, files and tool calls.
+//
+// For example, u1 is a user message and a1 its reply. The frontend changes a1, removes turn 2, and adds u4. Meanwhile
+// another tab has added turn 3, which stays:
+//
+//   baseline   u1 a1  u2 a2
+//   shown      u1 a1'             u4    edits: a1 is changed, u2 and a2 are removed, u4 is added
+//   logged     u1 a1  u2 a2 u3 a3
+//   result     u1 a1'       u3 a3 u4
 import { asSent } from "../conversation/call-ids.js";
 
 /**
@@ -50,6 +58,9 @@ export class MessageBaseline {
   /**
    * Makes the messages of the log the new baseline. It returns them with the edits of the frontend, which the next
    * request will send.
+   *
+   * For example, the baseline is u1 a1. The frontend has removed a1 and added x, and the log is now u1 a1 u2. The new
+   * baseline is u1 a1 u2, and the result is u1 u2 x. So the next `editsIn` finds the same two edits again.
    * @param {Message[]} logged the new messages. The caller can have mixed in objects of the frontend's list
    * @param {Edits} edits
    */
@@ -69,6 +80,10 @@ export class MessageBaseline {
 
   /**
    * Makes the messages of a request the new baseline. It returns a function that undoes this if the request fails.
+   *
+   * For example, the baseline is u1 a1 u2 a2. The user edits u1, so the request has only u1', and it fails. `undo()`
+   * would restore all four messages, and a1, u2 and a2 would then count as removed. `undo("u1")` leaves only u1' in the
+   * baseline, so those three count as messages that the frontend has not got yet.
    * @param {Message[]} messages
    * @returns {(lastId?: string) => void} the undo. With `lastId`, it restores the baseline only up to that message, so
    *   the next request does not count the later ones as removed
@@ -83,6 +98,8 @@ export class MessageBaseline {
     return (lastId) => {
       // There are three baselines here: `before` the request, as `sent`, and `now`. What has changed since the request,
       // for example through a watcher, is newer than `before`, and is not undone.
+      // So the ids of `before` come back, up to `lastId`. Each gets its old gist, unless it is `lastId` or has changed
+      // since the request. Then the messages that have arrived since the request are added.
       const now = this.#gists;
       const ids = [...before.keys()];
       const kept = lastId !== undefined && before.has(lastId) ? ids.slice(0, ids.indexOf(lastId) + 1) : ids;
@@ -156,6 +173,9 @@ export class Edits {
    * Adds the edits of a frontend that has no baseline, because it has loaded its messages by itself, for example with
    * `toUIMessages` on a server. They are compared with the log directly, from the first shared message up to the last.
    * The last one is excluded, because it can just be out of date.
+   *
+   * For example, the log is u1 a1 u2 a2 u3 a3, and the frontend has u2 u3 a3. The compared range is u2 a2 u3, so a2
+   * counts as removed. u1 and a1 do not: the frontend may just not have loaded them.
    * @param {Message[]} logged
    */
   compare(logged) {
@@ -190,6 +210,8 @@ export class Edits {
       const inOrder = [...own.keys()].flatMap((id) => result.find((message) => message.id === id) ?? []);
       result = result.map((message) => (own.has(message.id) && inOrder.shift()) || message);
     }
+
+    // Insert each added message before the next message of the frontend that the result has, or else at the end.
     /**
      * The added messages before each message of the log.
      * @type {Map<string, Message[]>}

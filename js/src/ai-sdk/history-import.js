@@ -8,8 +8,24 @@
 //   - If an old tab continues a reply, and the table has later rows, no run starts.
 //   - A purged reply comes back as the app has saved it, so the model gets its redacted form.
 //
-// A row is a UI message. "Logged" messages are those of the thread's branch, also as UI messages. A request calls
-// `keptBefore` (which logged messages stay), then `missingRows` (which rows to copy), then `withRows` (merge both).
+// A row is a UI message. route-body-validation.js calls the three exported functions in this order:
+//
+//   1. `keptBefore` finds the messages of the log that stay. An edit replaces the others.
+//   2. `missingRows` finds the rows to copy. Summaries, other branches and deletions matter only in this step.
+//   3. `withRows` merges both. The size limit, and whether a new branch may begin, matter only in this step.
+//
+// These collections of UI messages go through the steps. In the example, u1 is a user message and a1 its reply. Turn 2
+// went through another route, so only the table has it. The user now sends u4.
+//
+//   logged    the thread's branch                                     u1 a1       u3 a3
+//   rows      the table, before the request's own message (`last`)    u1 a1 u2 a2 u3 a3
+//   kept      step 1: the logged messages that stay                   u1 a1       u3 a3
+//   lacking   step 2: the rows to copy                                      u2 a2
+//   wanted    step 3: the conversation that the new run must have     u1 a1 u2 a2 u3 a3 u4
+//
+// `rewrite` (a `BranchRewrite`) has the thread's branch in two forms: `rewrite.branch` has its AG-UI messages, and
+// `rewrite.logged` its UI messages. `rewrite.to(conversation)` writes nothing. It returns the input `messages` of a run
+// that would produce that conversation. If that run must begin a new branch, it also returns the `branchPoint`.
 //
 // One special case occurs several times. If retention has purged the start of a turn, the log begins with the rest of a
 // reply. Its real id was stored with the purged user message, so it has the fallback id `replyIdOf()`.
@@ -28,7 +44,11 @@ const reservedBytes = 64 << 10;
 const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.stringify(value)).length;
 
 /**
- * Returns the rows that the thread lacks and that may be copied, by their ids.
+ * Returns the rows that the thread lacks and that may be copied, by their ids. It begins with all rows, and drops:
+ *   1. those that the branch or the queue has;
+ *   2. those that the newest summary covers;
+ *   3. all of them, if the thread was deleted;
+ *   4. those on other branches, which an edit has left behind.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
@@ -42,8 +62,7 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
   // If the rows begin in the middle of the chat, their first reply can have got the fallback id. The log has that reply
   // under its real id, so do not copy it.
   if (kept.length > 0 && !lacking.has(kept[0].id)) lacking.delete(replyIdOf());
-  // Drop the rows that the thread has, or must not get. The checks that need a request come last, and run only while
-  // rows remain.
+  // The checks that need a request come last, and run only while rows remain.
   drop(logged);
   for (const run of thread.queued ?? []) drop(toUIMessages(run.messages));
   if (lacking.size > 0) drop(await summarizedRows(nodes, thread, rewrite, kept, rows));
@@ -60,6 +79,9 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
  * Returns the rows that the newest summary covers: those before its cut, which is the first message that it does not
  * replace. If that message is purged, all rows before the branch count as covered. Copying them would begin a new
  * branch, which would lose the summary.
+ *
+ * For example, the branch is u2 a2 u3 a3, the cut is u3, and the rows are u1 a1 u2 a2 u3 a3. Then `older` is u2 a2,
+ * `newer` is u3 a3, and the result is u1 a1 u2 a2. So u1 and a1 are not copied, although the log lacks them.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
@@ -69,8 +91,9 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
 async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const { branch } = rewrite;
   if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
-  // `rewrite.to` writes nothing. It says where a run must attach so that the conversation has only these messages.
-  const { branchPoint } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
+  // Find the last run that stays. An edit loses the summaries of the runs that it replaces. If no run stays
+  // (`newBranch`), no summary applies.
+  const { branchPoint } = await rewrite.to(kept);
   if (branchPoint && "newBranch" in branchPoint) return [];
   // Read the branch as a model gets it, to find the summary that applies. One that an edit has copied does not apply.
   const short = await readBranch(nodes, thread, { runId: branchPoint?.parentRunId, summarized: true });
@@ -93,9 +116,12 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
 }
 
 /**
- * Returns the logged messages that a request does not replace. If the log lacks an edited user message, the rows after
- * it show its position. If none of those rows is a reply, they can be messages that other tabs have sent at the same
- * time, and they replace nothing.
+ * Returns the logged messages that a request does not replace. If the log is u1 a1 u3 a3, the cases are:
+ *   - The log has the request's message, as when the user edits u3. The messages before it stay: u1 a1.
+ *   - The user edits u2, which only the table has. The rows after it (`later`: a2 u3 a3) show its position. The
+ *     logged messages before the first of those rows stay: u1 a1.
+ *   - No later row is a reply. Those rows can be messages that other tabs have sent at the same time, and they replace
+ *     nothing. All logged messages stay.
  * @param {any[]} logged
  * @param {any} last the user message of the request
  * @param {any[]} later the rows after it
@@ -112,8 +138,16 @@ export function keptBefore(logged, last, later) {
 }
 
 /**
- * Returns the conversation up to a request's last message, with the missing rows merged in. If they exceed the size
- * limit of an input, the oldest turns among them are left out.
+ * Returns the conversation up to a request's last message, with the missing rows merged in. The steps are:
+ *   1. Merge the rows (`added`: those of `lacking` that have content) with `kept`, regardless of size. That is `all`.
+ *   2. Find `start`, the index from which on `all` fits into one input. Added rows before it are left out. Logged
+ *      messages are not.
+ *   3. An added row before `endOfKept`, the index after the last logged message, needs a new branch. Begin one if
+ *      `mayBranch` allows it and its input fits. Otherwise leave those rows out, too.
+ *   4. Remove the rest of a purged reply, if its whole row has been added.
+ *
+ * In the example at the top, `all` is u1 a1 u2 a2 u3 a3 u4, `start` is 0, and `endOfKept` is 6. With a new branch, the
+ * result is `all`. Without one, it is u1 a1 u3 a3 u4.
  * @param {import("./branch-rewrite.js").BranchRewrite} rewrite
  * @param {{ kept: any[], rows: any[], lacking: Map<string, any>, last: any, body: unknown, mayBranch: boolean }}
  *   request
@@ -143,6 +177,9 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
 /**
  * Removes the rest of a purged reply from the start of a conversation, if the whole reply has been copied from the
  * table. Otherwise the conversation would have that text twice.
+ *
+ * For example, the log is `rest` u2 a2, where `rest` is the end of a1. The merge has given u1 a1 `rest` u2 a2 u3.
+ * `copied` is what precedes the second logged message: u1 a1. It has a reply, so the result is u1 a1 u2 a2 u3.
  * @param {any[]} wanted
  * @param {any[]} logged
  * @param {any[]} rows
@@ -156,6 +193,8 @@ function withoutRestOfReply(wanted, [first, second], rows) {
 
 /**
  * Puts each added row before the next row that the log has. So a reply without a row stays behind its user message.
+ * Added rows after the last such row go to the end. For example, the log u1 a1 u3 and the rows u1 u2 u3 u4 give
+ * u1 a1 u2 u3 u4.
  * @param {any[]} logged
  * @param {any[]} rows
  * @param {Set<any>} added

@@ -6,7 +6,8 @@ import { readBranch } from "../cluster/history.js";
 export class LoadedHistory {
   #nodes;
   /**
-   * It has no `from` before the first read.
+   * What `read` requests. It is `{ turns }`, the newest turns, before the first read. While older turns remain, it also
+   * has `from`, the cursor of the oldest loaded turn. It is undefined if the chat shows the whole thread.
    * @type {import("../cluster/history.js").Page | undefined}
    */
   #page;

@@ -8,6 +8,9 @@ import { withReplyId, sameCall } from "./to-ui-messages.js";
  * Removes the approved calls without an interrupt from the last reply. It returns the new conversation (`messages`),
  * the reply's remaining `parts`, and the chunks that make the same change in the frontend (`first`). If there are no
  * such calls, it returns undefined.
+ *
+ * For example, if the last model call has a text and the calls c1 and c2, and only c1 is such a call, the text and c2
+ * stay. If it has only the text and c1, both are removed.
  * @param {any[]} messages that end with the reply
  * @param {any} replyMessage as the frontend has it
  * @param {import("../types.js").Thread} thread

@@ -121,6 +121,10 @@ export class OverlapDetector {
 /**
  * Returns what a chat shows before and after a reply of a run with takes. The later replies are not in it, because
  * the chat streams them next.
+ *
+ * For example, a run for the user message u1 has taken u2 and u3, so its messages are u1 a1 u2 a2 u3 a3. For the reply
+ * a2, `before` is u1 a1 u2, and `after` is u3. If the run is open, `first` is the take of u2, and the calls of a1 that
+ * have no result are shown as open.
  * @param {Reply} reply
  * @param {Branch} branch with all that the run has written
  * @param {Take} [first] the first take, if the run is open. From the reply before it on, calls can still get results

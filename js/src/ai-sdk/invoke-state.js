@@ -13,7 +13,17 @@ import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { encode } from "../value-codec.js";
 import { markOf, marked, outputMetadata } from "./event-metadata.js";
 
-/** One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
+/**
+ * One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools.
+ *
+ * A tool call enters `#openCalls` when the SDK reports it, unless the provider executes it. It leaves in one of five
+ * ways:
+ *   1. Its tool runs. durable-tools.js adds it to `executed`, and the tool's step stores the result.
+ *   2. It needs a person's approval. It moves to `#approvals`, and becomes an interrupt at the end of the stream.
+ *   3. The SDK denies it. The reason waits in `#denials` until `deny` stores the result.
+ *   4. The SDK gives it an outcome without our tool, for example for invalid input. `#handleOutcome` stores that.
+ *   5. It is still open at `finish-step`. It gets an error result, unless its tool runs elsewhere.
+ */
 export class AgentLoop {
   /**
    * The last reply of the model whose step record is stored.

@@ -46,6 +46,14 @@ const invoking = new WeakSet();
 
 /**
  * Runs `streamText` or a ToolLoopAgent. ai-sdk.d.ts describes it.
+ *
+ * After checking the options, it takes these steps:
+ *   1. Find the calls that this run has `approved`. Those that it has not executed yet are `due`.
+ *   2. Unless the program has passed messages, build the prompt from the history. Of the calls without a result there,
+ *      `denied` has those that count as denied because the conversation has gone on, and `decided` those that this run
+ *      approves or denies. Both get a result. The others stay open.
+ *   3. In the prompt, restore each approved call to what its approver saw, and deny forged approvals.
+ *   4. Start the SDK with the approvers' edits, and with a wrapped model and wrapped tools. Read its stream to the end.
  * @param {any} run
  * @param {any} agent
  * @param {any} [given]

@@ -22,7 +22,18 @@ import { marked, outputMetadata } from "./event-metadata.js";
  * @property {Record<string, { parentMessageId: string, metadata: any }>} calls each tool call's message and mark, by id
  */
 
-/** Turns the parts of one model call into events, and into the value of its step. */
+/**
+ * Turns the parts of one model call into events, and into the value of its step. Each part goes three ways: into events
+ * for readers, into `#parts` for a later host, and back to the SDK as the result of `add`. For example:
+ *
+ *   from the provider       events                       #parts                      to the SDK
+ *   text deltas "a", "b"    two pieces, streamed now     one delta "ab"              unchanged
+ *   two calls with id c     calls c and c-2, buffered    calls c and c-2             calls c and c-2
+ *   a result for c          result of c-2, buffered      its format and its `event`  result of c-2
+ *
+ * `#calls` then has c and c-2, and `#callIds` maps c to c-2. `#takenIds` has the ids of open calls of earlier replies,
+ * which a new call must not get either.
+ */
 export class ReplyRecorder {
   #attempt;
   #tools;

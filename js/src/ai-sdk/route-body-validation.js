@@ -37,6 +37,10 @@ const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(me
 /**
  * Converts a posted body into a request for chat-request-to-run.js. Only the last message is sent. Without `fromTable`
  * and `fromPage`, the earlier ones are used only to fill an empty thread.
+ *
+ * `given` has all posted messages, and is split at the first copy of its `last` one. For example, the table has
+ * u1 a1 u2 a2 u3 a3, and the user edits u2. The app posts those rows, followed by the new u2. Then `earlier` is u1 a1,
+ * `last` is the new u2, and `later` is a2 u3 a3. For a new message, `later` is empty.
  * @param {import("../types.js").Nodes} nodes
  * @param {any} posted
  * @param {import("../../ai-sdk.js").ChatResponseOptions} options
@@ -70,9 +74,10 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
   return {
     chatId: posted.id,
     messages: [last],
+    // If `messages` are the table's rows, the app can pass the frontend's list in the field `posted`.
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
-    // `oldChat` returns the messages that an empty thread imports. `shown`, above, is the frontend's own list.
+    // `oldChat` returns the messages that an empty thread imports.
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
     // Checks the request against the log. With `fromTable`, it also merges the missing rows into the conversation.
     async edit(logged, thread, rewrite) {
@@ -87,6 +92,8 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
         throw new Refusal(403, "A decision for this interrupt needs the permission write.");
       }
       if (!fromTable) return logged;
+      // The import has three steps (history-import.js): find the logged messages that stay (`kept`), find the rows that
+      // the thread lacks (`lacking`), and merge both. Each return of `kept` means that no row is copied.
       const kept = last.role === "user" ? keptBefore(logged, last, later) : logged;
       if (earlier.length === 0) return kept;
       const isReply = last.role === "assistant";
@@ -135,6 +142,9 @@ function checked(messages) {
 /**
  * Returns the messages of a request, each with a usable id. A table can number its rows, so numbers become strings. By
  * default the SDK saves each reply with the id "", so such a reply gets an id derived from the message before it.
+ *
+ * For example, the ids 7, "" become "7", "7-answer". If that reply is also posted as `message`, it directly follows its
+ * own row (`repeatsRow`), and gets the same id.
  * @param {any} posted
  */
 function messagesOf(posted) {

@@ -53,6 +53,9 @@ export async function answerOf(log, runId, options) {
  * Returns the reply as it was at the end of a run (`row`). For `updatedPreviousReply`, it also returns the UI messages
  * of the last two turns (`turns`), their AG-UI messages (`sources`), and the run before the reply's first
  * (`runBefore`).
+ *
+ * For example, r1 wrote the previous reply. r2 began this reply and ended with an approval request, and r3 continued
+ * it. For r3, the loop goes back to r2 (`first`). So `version` is 2, `startedAt` is that of r2, and `runBefore` is r1.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
@@ -105,6 +108,9 @@ async function unlessReplaced(log, thread, runId, message) {
 
 /**
  * Returns a new version of the previous reply, if the user message after it has given one of its calls an outcome.
+ *
+ * For example, reply a1 has ended with an approval request, and was saved with version 1. The user sends u2 instead of
+ * a decision, so the call counts as denied. The result is a1 with that denial, and version 2.
  * @param {Client} log
  * @param {Thread} thread
  * @param {NonNullable<Awaited<ReturnType<typeof replyAfterRun>>>} atRunEnd

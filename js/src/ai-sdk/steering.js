@@ -48,7 +48,12 @@ export class Steering {
   }
 
   /**
-   * Returns the messages for the next model call.
+   * Returns the messages for the next model call: those of the SDK, then the `withheld` ones, then those of the inbox.
+   *
+   * Before version 7, the SDK forgets what was added for the previous model call. So `#added` keeps each insertion with
+   * its index. For example, a message is taken when the SDK has 3 messages. At the next call the SDK has 5, and the
+   * taken message is inserted at index 3 again. The newest insertion is made first, so that the older indexes stay
+   * valid.
    * @param {{ messages: any[] }} step the argument of `prepareStep`
    */
   async messagesFor(step) {

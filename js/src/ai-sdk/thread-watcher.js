@@ -30,6 +30,15 @@ import { sameCall, toUIMessages } from "./to-ui-messages.js";
 /**
  * Keeps a chat equal to its thread: it loads the history and the queue, and joins the replies that other tabs have
  * begun.
+ *
+ * A load builds the chat's list from these pieces, in this order:
+ *   1. The history, from the log.
+ *   2. The reply that the SDK is streaming, or a placeholder for the reply that it will stream.
+ *   3. The user messages that wait in the thread's queue, and those that have not reached the log (`#withQueue`).
+ * `#show` then applies the frontend's unsent edits to that list.
+ *
+ * For example, the log has the turn u1 a1. Another tab has sent u2, whose reply a2 is running, and u3, which is queued.
+ * The chat gets u1 a1 u2, an empty a2, and u3. It then joins the run, which fills a2.
  */
 export class ThreadWatcher {
   #nodes;
@@ -287,6 +296,12 @@ export class ThreadWatcher {
 
   /**
    * Prepares the update of the messages around the reply of the oldest request. The end of the request refreshes again.
+   * The first case that applies decides:
+   *   1. The request has no run yet, or nothing to stream: no update.
+   *   2. Its run is the newest, and has takes: update the messages before and after the reply.
+   *   3. The SDK is streaming the reply: update only the queue behind it.
+   *   4. Its run is still queued, or has left the queue without starting: end the request, unless the run was taken.
+   *   5. The request is about to stream: show the history up to its reply.
    * @param {import("./chat-request-queue.js").Request} request
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}

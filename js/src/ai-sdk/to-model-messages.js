@@ -97,23 +97,44 @@ const withPlainCalls = (message) => ({
 });
 
 /**
- * @typedef {Array<{ position: number, part: object }>} Content the parts of a message, to be sorted by `position`
+ * @typedef {Array<{ position: number, part: object }>} Content the parts of a message. `position` is only a sort key,
+ *   and parts with equal keys keep the order in which they were added
  * @typedef {{ assistant: Content, tool: Content }} Turn one model call. It becomes an assistant message with the reply,
- *   and a tool message with the outcomes of its calls
+ *   and a tool message with the outcomes of its calls. The sort key has another source in each of the two:
+ *   - In `assistant`, it is the index at which the model sent the part, or 0 if the log does not say. An approval
+ *     request has the index of its call, and so follows it.
+ *   - In `tool`, it is a rank from `positionOfResult`. An approval response has the rank 0.
  */
 
-/** Collects the messages for a model. */
+/**
+ * Collects the messages for a model. A UI message has a whole reply, with each result inside the part of its call. A
+ * model needs separate messages for each model call, so a reply is converted in three steps:
+ *   1. `addReply` begins a turn at each `step-start` part, and adds the following parts to that turn.
+ *   2. `#addCall` splits the part of a tool call. The call goes into the turn's `assistant`, and the result into its
+ *      `tool`. The exception is a tool that the provider has run: its result belongs in the `assistant` of the model
+ *      call in which it came. That turn may not exist yet, so the result waits in `#providerResults`.
+ *   3. `messages` moves those results into their turns, sorts the parts of each turn, and drops empty messages.
+ *
+ * For example, the model says a text and calls `pay` and `find`. `pay` needs an approval, so its result comes later:
+ *
+ *   UI parts    step-start, text, pay (approved, with output), find (with output)
+ *   assistant   text (position 0), call of pay (1), call of find (2)
+ *   tool        result of find (position 0), result of pay (1 + its index in the log)
+ */
 class PromptBuilder {
-  /** @type {Array<{ message: any } | Turn>} */
+  /**
+   * The prompt in its order: finished user and system messages, and turns.
+   * @type {Array<{ message: any } | Turn>}
+   */
   #entries = [];
   /**
-   * By the ids of their steps.
+   * The turns of `#entries` again, by the id of their model call (`step`). Only `#providerResults` need this index.
    * @type {Map<string | undefined, Turn>}
    */
   #turns = new Map();
   /**
    * The results of tools that the provider has run. Such a result can come in a later model call than its tool call.
-   * `step` names that model call. If the conversation has no turn for it, the result goes into `fallback`.
+   * `step` names that model call. `fallback` is the `trailingTurn` of the reply, for a model call without a turn.
    * @type {Array<{ step: string, fallback: Turn } & Content[number]>}
    */
   #providerResults = [];
@@ -143,12 +164,16 @@ class PromptBuilder {
    */
   async addReply(parts) {
     /**
-     * Stands for a model call that has sent nothing but results of the provider's tools. It has no `step-start`.
+     * An extra turn at the end of the reply, which is usually empty. A model call can send nothing but the result of a
+     * provider's tool. That result is inside the part of its earlier tool call, so this model call has no `step-start`
+     * and no turn. `messages` puts such a result here.
      * @type {Turn}
      */
     const trailingTurn = { assistant: [], tool: [] };
+    // This is only an initial value, and gets no part: `toUIMessages` begins each reply with a `step-start`.
     let turn = trailingTurn;
     for (const part of parts) {
+      // `partPositions` has the id of the model call for a `step-start`, and the index for any other part.
       const { step, index: position = 0 } = partPositions.get(part) ?? {};
       if (part.type === "step-start") {
         turn = { assistant: [], tool: [] };
@@ -184,9 +209,9 @@ class PromptBuilder {
   /**
    * Adds a tool call, and its approval and its result if it needs them.
    * @param {Turn} turn
-   * @param {number} position of the call in the reply
+   * @param {number} position the sort key of the call in `turn.assistant`
    * @param {any} part of a UI message
-   * @param {Turn} trailingTurn
+   * @param {Turn} trailingTurn the extra turn at the end of the reply. See `addReply`
    */
   async #addCall(turn, position, part, trailingTurn) {
     const { toolCallId, toolName = part.type.slice("tool-".length), state, approval, providerExecuted } = part;
@@ -208,8 +233,9 @@ class PromptBuilder {
     const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
     const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions });
 
-    // The result of a provider's tool is a part of the assistant message. Its `metadata["ai-sdk"]` can say in which
-    // model call (`step`) and at which position (`index`) it came.
+    // The result of our own tool goes into the tool message. That of a provider's tool is a part of an assistant
+    // message. Its `metadata["ai-sdk"]` can say in which model call (`step`) and at which `index` it came. If it does
+    // not, the result directly follows its call.
     const { step, index = 0 } = markOf({ metadata });
     if (!providerExecuted) turn.tool.push({ position: positionOfResult(part, logIndex), part: result });
     else if (step === undefined) turn.assistant.push({ position, part: result });
@@ -240,7 +266,7 @@ function toolCallPart({ toolCallId, state, input, providerExecuted, callProvider
 /**
  * Adds the approval request of a call, and the response to it.
  * @param {Turn} turn
- * @param {number} position of the call in the reply
+ * @param {number} position the sort key of the call in `turn.assistant`
  * @param {any} part of a UI message
  */
 function addApproval(turn, position, { toolCallId, approval, providerExecuted }) {
@@ -252,8 +278,10 @@ function addApproval(turn, position, { toolCallId, approval, providerExecuted })
 }
 
 /**
- * Returns a number that sorts results as the SDK does. Those without an approval request come first, in the order of
- * their calls. The run with the decisions adds the results of the approved calls as they end, and then the denials.
+ * Returns the sort key of a result in a tool message, so that results have the order that the SDK gave them:
+ *   1. The results of calls without an approval request, in the order of their calls. All have the key 0.
+ *   2. The results of approved calls, in the order of the log. The run with the decisions has added them as they ended.
+ *   3. The denials, which that run has added last.
  * @param {any} part
  * @param {number} logIndex the index of the result among the messages of the log
  */

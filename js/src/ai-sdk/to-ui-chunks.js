@@ -83,7 +83,17 @@ function* earlierCall({
     yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
 }
 
-/** Translates the events of one run. */
+/**
+ * Translates the events of one run. A text streams piece by piece. A tool call is collected in `#openCalls`, is sent
+ * at its END event, and is then in `#callIds`, where its result finds it.
+ *
+ * `#step.chunks` has copies of the chunks since the last `start-step`. For example, a model call has the texts A and
+ * B, and B is withdrawn:
+ *
+ *   START, CONTENT and END of A   start-step, text-start A, text-delta A, text-end A
+ *   START of B                    text-start B
+ *   withdrawal of B               reset-step, text-start A, text-delta A, text-end A
+ */
 export class ChunkTranslator {
   /**
    * The ids of the calls that the frontend has in this reply.
@@ -260,9 +270,11 @@ export class ChunkTranslator {
   }
 
   /**
-   * Yields a chunk that adds a part, after a `start-step` if the part belongs to a new model call. No step begins while
-   * a message is open, or when a message starts again: its withdrawal may follow, and only the last step can lose
-   * parts.
+   * Yields a chunk that adds a part. A `start-step` precedes it if it is the first part, or if it belongs to a new
+   * model call (`beginsStep`). But the part stays in the last step in three cases:
+   *   - That step is empty, because its parts were withdrawn.
+   *   - A text or reasoning is still open. Its withdrawal may follow, and only the last step can lose parts.
+   *   - The chunk starts a message of that step again, which is how the withdrawal of an ended message begins.
    * @param {any} event
    * @param {any} chunk
    */

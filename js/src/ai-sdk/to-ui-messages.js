@@ -65,6 +65,16 @@ export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
 
 /**
  * Returns each UI message with the messages of the log that it is made of.
+ *   1. A user or system message begins a draft, which is an unfinished UI message.
+ *   2. Each text, reasoning and tool call becomes a part in the draft of a reply. `addPart` groups them by model call.
+ *      A tool message gives no part, because `CallOutcomes` has put its result into the part of the call.
+ *   3. At the end, `partsOfSteps` flattens the groups, and closes the calls that can get no result any more.
+ *
+ * For example, the log has the user message u1, an assistant message m1 with the call c1, the result of c1, and an
+ * assistant message m2 with a text. That gives two UI messages:
+ *
+ *   u1          parts: text                                           sources: u1
+ *   u1-answer   parts: step-start, c1 with output, step-start, text   sources: m1, the result, m2
  * @param {History | any[]} history
  * @returns {Map<any, any[]>}
  */
@@ -255,6 +265,10 @@ class CallOutcomes {
 
   /**
    * Returns the UI part for a tool call, with its approval and its result.
+   * Its `state` is:
+   *   - Without a result: `input-available` if the call has no interrupt, `approval-requested` if its interrupt is
+   *     pending, and otherwise `approval-responded`.
+   *   - With a result: `output-available`, `output-error` or `output-denied`, as the result says.
    * @param {any} call
    */
   partOf(call) {

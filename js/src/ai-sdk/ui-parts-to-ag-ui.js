@@ -35,6 +35,13 @@ export function metadataOf(facts, others) {
 /**
  * Turns the parts of the SDK's message into events. It tracks what is open, because a run cannot end before its
  * messages and calls. It also tracks the parts of the current step, because the SDK can take them back.
+ *
+ * `#texts` has only the open texts. `#calls` has the newest call for each id, also after its end. `#step` has all
+ * texts and calls of the current step, open or not. A call goes through these states:
+ *   1. `streaming`: its START is sent, and its arguments arrive.
+ *   2. `called`: its arguments are complete, and its END is sent. If the provider executes the call, the END waits in
+ *      `ending` until the step finishes, so the call is still open in the log.
+ *   3. `withdrawn`: a `reset-step` has removed it, or it was closed or replaced while it was still `streaming`.
  */
 export class PartTranslator {
   #runId;
@@ -129,6 +136,9 @@ export class PartTranslator {
   /**
    * Ends a call with the name and the input that the tool gets. A repair or a schema can have changed what the model
    * has streamed. The streamed call is then withdrawn. Not every provider streams the input.
+   *
+   * For example, the model streams `{"n":"1"}`, and the schema makes it `{"n":1}`. The log then has START, ARGS with
+   * the first form, a withdrawal, and then START, ARGS with the second form, and END.
    * @param {any} chunk
    */
   *endCall(chunk) {

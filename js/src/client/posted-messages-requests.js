@@ -71,6 +71,10 @@ export async function readPlan(nodes, list, rules, inputs) {
 /**
  * Finds the branches on which the user may have gone back to an earlier turn. `shown` is the branch that the frontend
  * has loaded. `followed` is the branch that has the "end" of the list, which is its last turn before the new messages.
+ *
+ * For example, a tab has loaded the turns 1, 2a and 3a. Another tab edits turn 2, so `newest` is 1, 2b. The first tab
+ * then posts 1, 2a and a new message. With the rule "ifShown", `shown` is 1, 2a, 3a. It has the end of the list, 2a, so
+ * no search is needed, and `followed` is absent. With "always", `followed` is that branch, and `shown` is absent.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -158,6 +162,9 @@ export async function cancelReplacedInQueue({ runs, queued = [] }, replaced, { a
 /**
  * If a run is an edit that waits in the queue, cancels the runs between its parent and itself, the newest first. For
  * any other run, it does nothing.
+ *
+ * For example, r1 is running, and the queue has r2, r3 and the edit. If the edit's parent is r1, this cancels r3 and
+ * r2. If its parent is the run before r1, this cancels r1, too.
  *
  * Creating the edit with `onBusy: "interrupt"` is not enough, for two reasons. A frontend's ticket (its short-lived
  * credential) can force `enqueue` instead. And the interrupts that the cancelled runs have resumed would open again.

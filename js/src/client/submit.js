@@ -165,6 +165,11 @@ function editQueued({ log, list: { earlier, sending }, input, options }, thread,
 
 /**
  * Creates a run on another branch than the newest, and cancels the interrupts of the turns that it replaces.
+ *
+ * `branch` is the branch that the run continues or cuts, which need not be `newest`. `before` has its messages that
+ * stay. For example, run r1 has the user message u1 and its reply a1, r2 has u2 and a2, and the user edits u2. Then
+ * `before` is u1 a1, `point` is after r1, and the open interrupts of r2 are cancelled. If one run has imported all four
+ * messages, `point` is the start of a new branch, and `missing` is u1 a1.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Branch} newest

@@ -47,6 +47,14 @@ export class ChangeTracker {
 
   /**
    * Returns what has changed while the function ran.
+   *   1. Compare the step's own snapshots with the present. If nothing has changed, stop.
+   *   2. If parallel steps still run (`others`), compare their snapshots with the present, too.
+   *   3. Give those steps the present snapshot, so that they notice if they undo a change of this step.
+   *
+   * For example, step A sets `cart = {}`. Then B begins, sets `cart.item = 1`, and ends while A still runs. B's own
+   * change cannot be applied to a context without `cart`. So B's record has `cart = { item: 1 }` first, and has A in
+   * `beside`. If A now deletes `cart`, the context equals A's first snapshot. Only the snapshot from B's end shows the
+   * deletion.
    * @param {string} name
    * @returns {Changed | undefined}
    */

@@ -125,6 +125,11 @@ function fingerprint(value) {
 
 /**
  * Yields what has changed between two snapshots of one object. It throws NotData for a change that cannot be stored.
+ *
+ * Another value at a path gives one `set` with the whole new value. The same object is compared by its content: an
+ * atomic one gives a `fill`, and any other gives the changes of its entries. For example, `list.push(7)` on an empty
+ * array gives `["set", ["list", "0"], 7]` and `["set", ["list", "length"], 1]`, but `list = [7]` gives only
+ * `["set", ["list"], ["array", [7]]]`.
  * @param {Snapshot} before
  * @param {Snapshot} after
  * @param {unknown[]} [path]

@@ -116,6 +116,22 @@ export class Item {
  * Compares a run that is sent again from its first event with the log, and finds what the log lacks. Its rules
  * are those of `POST /v1/runs/{runId}/replay`: see docs/reference/api.md. Both sides are read as streams, so a long run
  * needs little memory.
+ *
+ * The replay drives the comparison. For each of its events, `take` does this:
+ *   1. It reads stored events until it has one to compare with. They wait by kind: strict events in the one queue
+ *      `#strict`, deltas in a queue for each text in `#texts`, and notices in `#notices`. A bound is in `#strict` and
+ *      also in the queue of its text, where it holds back the later deltas.
+ *   2. It compares a strict event or a delta with the head of its queue, and removes what has matched. A difference
+ *      throws. A notice is only searched for.
+ *   3. At the end of the log, it puts the event into `#missing`, to be appended.
+ *
+ * For example, the log has the START of a message, and the deltas "Hel" and "lo w":
+ *
+ *   replay     read from the log   left in #texts   added to #missing
+ *   START      START
+ *   "Hello"    "Hel", "lo w"       " w"
+ *   " world"                                        "orld"
+ *   END                                             END
  */
 export class Alignment {
   // The reading of the log.

@@ -28,6 +28,14 @@ const maxOpen = 1024;
 /**
  * Tracks the open streams of *_CHUNK events. The run's own agent and each subagent have at most one. So a chunk without
  * an id finds its stream.
+ *
+ * For example, three events of one agent give these items. Only a chunk that continues a stream is a delta. `closes` is
+ * the part of `bounds` whose streams end at the event.
+ *
+ *   event                            kind     key   bounds   closes
+ *   TEXT_MESSAGE_CHUNK with id 1     strict   m1    m1
+ *   TEXT_MESSAGE_CHUNK without id    delta    m1
+ *   TOOL_CALL_CHUNK with id 2        strict   t2    m1, t2   m1
  */
 export class ChunkStreams {
   /** @type {{ type: string, subagent: string, key: string }[]} */

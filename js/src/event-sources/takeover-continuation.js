@@ -14,6 +14,10 @@ import { withdrawal } from "../events.js";
  *
  * The messages and tool calls that earlier hosts have left open are closed when the source starts over or finishes,
  * unless the source has ended them itself. A partial text stays, and a partial tool call is withdrawn.
+ *
+ * `used` has the message ids of earlier hosts, `open` the closing event for each message or call that they have left
+ * open, and `renamed` the new ids of this host. For example, the log ends in the middle of the message `run:1`, and the
+ * source of epoch 2 starts `run:1` again. This yields the END of `run:1`, and then the START of `run:1-2`.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
