@@ -32,6 +32,14 @@ class ChangeTracker:
     - `changes`, or else `lost`: the reason why they could not be stored.
     - `beside`: the attempt number of each other tool that was still running.
     - `lasts`: whether later runs begin with the changes.
+
+    For example, the tools `a` and `b` run in parallel, and the object begins with `x = 0` and `y = 0`:
+
+    1. `a` sets `x = 1`, `b` sets `y = 1`, and `a` ends. Its record sets both values, and has `b` in `beside`.
+    2. `b` sets `y = 2`, and ends. It has two old snapshots: from its start, and from the end of `a`. Its record sets
+       each value that differs from either one, so `x = 1` and `y = 2`.
+
+    A new host can restore the record of `a` only if that attempt of `b` has a record, too.
     """
 
     def __init__(self, execution: Execution, context: object) -> None:

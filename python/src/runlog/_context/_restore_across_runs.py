@@ -86,7 +86,16 @@ class LastingContexts:
         await perform(self._execution, _STEP, merge, StepOptions(recall=restore))
 
     def _merge(self, context: object, changes: list[_StoredChanges]) -> list[Change]:
-        """Applies the changes, and returns one list that has the same effect."""
+        """Applies the changes, and returns one list that has the same effect.
+
+        1. Take a snapshot of the fresh object.
+        2. Apply each stored change, and mark the parts that it sets as changed in that snapshot.
+        3. Compare the snapshot with the object.
+
+        For example, the fresh object has `count = 0`. One tool has set it to 1, and a later one to 0 again. Because of
+        the mark, the result still sets `count = 0`. So that value also holds in a run whose fresh object has another
+        one.
+        """
         fresh = snapshot(context)
         for change in changes:
             if self._apply(context, change):
@@ -113,7 +122,11 @@ class LastingContexts:
         return True
 
     async def _read(self) -> list[_StoredChanges]:
-        """Returns the newest value of `%context` and the changes of the tools after it, the oldest first."""
+        """Returns the newest value of `%context` and the changes of the tools after it, the oldest first.
+
+        For example, the runs `r1` and `r2` both have that step. This reads only `r2`, and returns its value of
+        `%context`, which includes the changes of `r1`, followed by the changes of its tools.
+        """
         changes: list[_StoredChanges] = []
         for run_id in reversed(await self._run_ids()):
             records = await self._records_of(run_id)

@@ -45,6 +45,18 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
 
     With `whole_lists`, any change of a list sets all its items. The diff then also fits a reader whose list has another
     length.
+
+    The walk compares each object's parts with those in the old snapshots. A part is one of three cases:
+
+    1. It is *removed* if an old snapshot has it, and the present one does not. That gives a `remove`.
+    2. It is *unchanged* if all snapshots have the same object or an equal immutable value there. The content of that
+       object can still differ, so the walk continues inside it. Such an object is *unmoved*: the reader has it, too.
+    3. Otherwise it is new or replaced. That gives a `set` with its whole value.
+
+    For example, the object was `{"n": 1, "tags": ["a", "b", "c"]}`. A tool sets `n` to 2, and pops two tags:
+
+        ["set", [["key", "n"]], 2]
+        ["remove", [["key", "tags"], ["item", 1]]]
     """
     unmoved: dict[int, Path] = {}  # the paths of the objects that have stayed where they were, by their ids
     edits: list[_Edit] = []

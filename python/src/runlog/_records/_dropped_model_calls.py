@@ -28,6 +28,13 @@ class Replies:
 
     The function of a step may drop the model calls at the end of its records, because no other step has acted on their
     replies. They stay in the replay order until this host sends a different request.
+
+    For example, a step's function has called the model (`m1`), the step `search`, and the model again (`m2`).
+    On a new host:
+
+    1. `droppable` begins as `{m2}`. `m1` must be repeated, because `search` may have used its reply.
+    2. If this host repeats `m2`, that call leaves `droppable`, and nothing is dropped.
+    3. If this host sends a new request `m3` instead, `m2` moves to `dropped`, and the `begin` record of `m3` says so.
     """
 
     def __init__(self, prefix: str = "", records: Sequence[TimedRecord] = ()) -> None:

@@ -81,7 +81,7 @@ class Journal:
     retried_calls: set[str] = field(default_factory=set)
     """The ids in `calls` that belong to retried runs."""
     has_turns: bool = False
-    """Whether the node has numbered the optional outcomes (see `is_optional`) with a `turn`, which is their order."""
+    """Whether the runlog node has numbered the optional outcomes (see `is_optional`) with a `turn`: their order."""
 
     # What must not be counted or stored twice.
     usage: list[JsonObject] = field(default_factory=list)
@@ -151,6 +151,10 @@ class Journal:
         """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
 
         `offset` is None for a record that was not read from the log of this run.
+
+        For example, a step has the records `begin`, `retry` and `begin`. Then `begun` counts 2, `failures` counts 1,
+        and its last failed attempt is number 1. The second attempt has no end, so `is_cut_off` is true. A `step` record
+        would now put it into `finished`.
         """
         name = name_of(record)
         if "begin" in record:
@@ -214,7 +218,12 @@ class Journal:
         return tool
 
     def continue_tool(self, name: str, tool: EarlierStep) -> None:
-        """Makes the attempts and the inner steps of an earlier tool those of the step `name`."""
+        """Makes the attempts and the inner steps of an earlier tool those of the step `name`.
+
+        For example, the earlier tool is `tool:c1#1`, with the finished inner step `tool:c1#1/pay#1`, and `name` is
+        `tool:c1#2`. The journal then counts the earlier attempts for `tool:c1#2`, and has `tool:c1#2/pay#1` as
+        finished.
+        """
         self.earlier.taken[name] = tool
         inner: defaultdict[str, list[TimedRecord]] = defaultdict(list)
         finished_here = {*self.finished}
@@ -233,6 +242,9 @@ class Journal:
         """Resets the state of the steps below a scope prefix, for the next attempt of their outer step.
 
         That attempt has a new replay order. It reuses the values of inner steps, and repeats the steps that failed.
+
+        For example, `outer#1/a#1` has returned, and `outer#1/b#1` has raised. After the reset of `outer#1/`, only `a#1`
+        is still in `finished`. Both keep their count in `begun`.
         """
         for scope in [scope for scope in self.scopes if scope.startswith(prefix)]:
             del self.scopes[scope]
@@ -322,7 +334,14 @@ def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: Step
 
 
 def _index_records_of_this_run(journal: Journal, held_run: HeldRun, read: StepRecords, events: _RunEvents) -> None:
-    """Adds the run's own records to the journal, and counts the hosts that have died since the last progress."""
+    """Adds the run's own records to the journal, and counts the hosts that have died since the last progress.
+
+    *Progress* is a finished step. Each host has a lease number, from 1. The count in `journal.takeovers` begins at the
+    host that has made the last progress, and leaves out the hosts that have released the run.
+
+    For example, this is host 5. Host 2 has finished a step and died, host 3 has released the run, and host 4 has died.
+    The count is 5 - 2 - 1 = 2, for the hosts 2 and 4.
+    """
     last_progress_offset = -1
     for offset, epoch, time, record in read.rows:
         if held_run.is_read_only and offset >= events.tail:  # the run's real host has appended this meanwhile

@@ -136,7 +136,24 @@ class StepsByName:
 
 
 class ReplayOrder(StepsByName):
-    """Replays the history of one scope, and records the order of the new calls, cancels and results."""
+    """Replays the history of one scope, and records the order of the new calls, cancels and results.
+
+    For example, the history is `call a, call b, result b, result a`, and the code runs both steps in parallel:
+
+    1. The code calls `a`. Its result is stored, but is not next, so `a` waits. The divergence timer starts for `b`.
+    2. The code calls `b`. Both calls are now repeated, so the timer stops, and `b` gets its result.
+    3. After the code has reacted to that result, `a` gets its result.
+    4. The history is empty, so the replay ends. Steps without a stored result may now run.
+
+    The collections differ as follows:
+
+    - `recorded` has the names of all steps in the history, and `_ended` those with a result or a cancel there.
+    - `_entries` is the rest of the history, in order. It shrinks only at its front.
+    - `_unused` says which entries this host has yet to replay. The code can repeat a call early, so an entry can leave
+      `_unused` while it is still in `_entries`.
+    - `_open` has the steps that this host has called, and that have neither returned nor been cancelled.
+    - `_waiting` has a future for each step that is blocked by the replay.
+    """
 
     def __init__(
         self, entries: Sequence[HistoryEntry], replies: Replies, fatal: FatalState, on_reordered: Callable[[str], None]

@@ -2,7 +2,7 @@
 
 A retry of a run inherits the step results of the failed run. Some are optional: the agent need not call their steps
 again, so the normal replay order does not wait for them. But if the agent races two such steps, the same step must win
-as before. So the node numbers these results (their `turn`), and this queue releases them by that number.
+as before. So the runlog node numbers these results (their `turn`), and this queue releases them by that number.
 """
 
 import asyncio

@@ -44,7 +44,18 @@ def scope_of(name: str) -> str:
 
 
 def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
-    """Returns the history of a scope. It lists the entries in log order, and then sorts them by the results seen."""
+    """Returns the history of a scope. It lists the entries in log order, and then sorts them by the results seen.
+
+    For example, the code has called `b` before it got the result of `a`, but the log has the opposite order:
+
+        record               entry       sort key
+        begin a              call a      0
+        step a               result a    1
+        begin b, seen: 0     call b      0
+        step b               result b    2
+
+    The sort is stable, so the history is `call a, call b, result a, result b`.
+    """
     names = [name_of(timed.record) for timed in records]
     endings = _endings_of(records, names)
     entries: list[HistoryEntry] = []

@@ -1,7 +1,7 @@
 """The steps of earlier runs that resumed the same interrupts as this run, and then did not complete.
 
 For example, a run executes an approved tool call and then fails. If the call is approved again, its effect must not
-happen twice. So the new run continues the steps of the failed one. The node selects and prepares these steps.
+happen twice. So the new run continues the steps of the failed one. The runlog node selects and prepares these steps.
 """
 
 import json
@@ -24,7 +24,7 @@ class StepOrigin(NamedTuple):
 
 
 class EarlierStep:
-    """A step of an earlier run. The node returns it as an item of the field `earlier`, beside the step records."""
+    """A step of an earlier run. The runlog node returns it in the field `earlier`, beside the step records."""
 
     def __init__(self, item: JsonObject) -> None:
         self.run_id: str = item["runId"]
@@ -91,7 +91,11 @@ class EarlierSteps:
         return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
 
     def origin_of(self, name: str) -> StepOrigin | None:
-        """Returns the run and the name with which a step of this run first began, if that was an earlier run."""
+        """Returns the run and the name with which a step of this run first began, if that was an earlier run.
+
+        For example, the step `tool:c1#2` of this run continues `tool:c1#1` of the run `r1`. Then the origin of
+        `tool:c1#2/pay#1` is `r1` with the name `tool:c1#1/pay#1`.
+        """
         for taken in sorted(self.taken, key=len, reverse=True):  # the innermost tool first
             # The step is that tool, or a step inside it.
             if f"{name}/".startswith(f"{taken}/"):
@@ -140,6 +144,8 @@ def _without_last_cancels(records: list[JsonObject]) -> list[JsonObject]:
     """Removes each `cancelled` record after which no step has begun in the same scope.
 
     Cancelling a tool also cancels the steps inside it. Without these records, such steps count as cut off instead.
+
+    For example, one scope has `begin a, cancelled a, begin b, cancelled b`. Only the last record is removed.
     """
     last_begins = {scope_of(record["begin"]): n for n, record in enumerate(records) if "begin" in record}
     return [

@@ -7,6 +7,8 @@ checkpoint. If the user has edited an old message, it is the last checkpoint bef
 A *namespace* names a graph, and is empty for the outer graph. Some channels keep their value outside the checkpoint: a
 DeltaChannel as a *seed* (an earlier whole value) plus later writes, and a TranscriptChannel behind a pointer. The copy
 resolves both.
+
+`execution.nodes` is the connection to the runlog nodes, which are the servers.
 """
 
 import asyncio
@@ -144,7 +146,7 @@ class OldChat:
     async def _subgraphs(self) -> list[str]:
         """Returns the namespaces of the subgraphs with `checkpointer=True`. Other namespaces contain `:TASK_ID`.
 
-        The graph does not know a subgraph that a node chooses at run time, so this also lists the checkpoints.
+        The graph does not know a subgraph that a graph node chooses at run time, so this also lists the checkpoints.
         """
 
         async def awaiting(config: RunnableConfig) -> list[RunnableConfig]:
@@ -160,7 +162,15 @@ class OldChat:
         return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
 
     async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
-        """Returns the operations that copy a checkpoint and its pending writes into the run."""
+        """Returns the operations that copy a checkpoint and its pending writes into the run.
+
+        The values that the checkpoint lacks decide between three forms of the copy:
+
+        1. The outer graph computes these values now, so its copy is one complete checkpoint.
+        2. A subgraph with neither seeds nor later writes also needs only one checkpoint.
+        3. Any other subgraph gets two: an artificial parent with the seeds and the later writes, and then the
+           checkpoint.
+        """
         thread_and_namespace = [saver.store.execution.held_run.thread_id, namespace]
         id = saved.checkpoint["id"]
 
@@ -238,7 +248,10 @@ async def _read(
 
 
 def _integer_versions(checkpoint: Checkpoint) -> dict[str, Any]:
-    """Returns the versions of a checkpoint as integers in the same order. Most checkpointers use strings."""
+    """Returns the versions of a checkpoint as integers in the same order. Most checkpointers use strings.
+
+    For example, the versions `"002.x"`, `"007.y"` and `"005.z"` become 1, 3 and 2.
+    """
     current, seen = checkpoint["channel_versions"], checkpoint["versions_seen"]
     versions = {version for some in (current, *seen.values()) for version in some.values()}
     numbers = {version: number for number, version in enumerate(sorted(versions), 1)}

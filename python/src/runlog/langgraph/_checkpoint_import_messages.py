@@ -3,6 +3,8 @@
 `from_checkpointer` needs them to find out whether the user has edited an old turn (see `_checkpoint_import_overlap`).
 This module walks from the newest checkpoint to the oldest, and compares each with its parent to see which messages were
 added. LangGraph's metadata `source` is `loop` for a checkpoint inside a turn, and `input` or `update` at its start.
+
+In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 from collections import Counter
@@ -68,7 +70,21 @@ class _Turn:
 
 
 async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) -> OldTurns:
-    """Splits a chat into turns. `checkpoints` yields at least one checkpoint and its messages, the newest first."""
+    """Splits a chat into turns. `checkpoints` yields at least one checkpoint and its messages, the newest first.
+
+    1. Going back in time, compare each checkpoint with its parent. The added messages belong to the current turn.
+    2. Also collect the texts that the app has passed in that turn. They tell the user's messages from those that a
+       graph node has written with the role `user`.
+    3. After a checkpoint that begins a turn, continue with the previous turn, which ends at the parent.
+
+    For example, the graph trims the first turn in its last step:
+
+        checkpoint   c1      c2     c3      c4      c5         c6
+        source       input   loop   loop    input   loop       loop
+        messages     none    Q1     Q1 A1   Q1 A1   Q1 A1 Q2   Q2 A2
+
+    The result has the messages `Q1 A1` in turn 0 and `Q2 A2` in turn 1. Its `ends` are `c3` and `c6`.
+    """
     saved, value = await anext(checkpoints)
     newest = state = chat_messages_in(value)
     turns = [_Turn(saved.config)]
@@ -123,7 +139,11 @@ def _text_of(message: Any) -> str:
 
 
 def _added(before: list[ChatMessage], after: list[ChatMessage]) -> list[ChatMessage]:
-    """Returns the messages that a step has appended. It can also have trimmed some, and not all have ids."""
+    """Returns the messages that a step has appended. It can also have trimmed some, and not all have ids.
+
+    For example, from `Q1 A1 Q2` to `Q2 A2`, the step has appended `A2`. `shared_end` is the position in `after` behind
+    the last message whose id `before` has, too. Here it is 1, or 0 if the messages have no ids.
+    """
     ids = {one.id for one in before if one.id}
     shared_end = max((at for at, one in enumerate(after, 1) if one.id in ids), default=0)
     # For messages without ids, find the longest end of `before` with which `after` begins.

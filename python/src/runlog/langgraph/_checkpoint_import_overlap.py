@@ -6,6 +6,8 @@ chat in the old checkpointer.
 
 For example, `stored` is `Q1 A1 Q2 A2`, and `logged` is `Q1 A1` followed by a new user message. The user has then edited
 `Q2`. The *cut*, the position of the first replaced message, is at `Q2`, and the graph continues after one old turn.
+
+In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 from collections.abc import Sequence
@@ -50,6 +52,16 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
 
     `first_input` has the messages with which the thread's first run was created. Like `conversation`, it ends with a
     new message. It raises RunlogError if the cut is ambiguous, or if there is no checkpoint before the cut.
+
+    1. Align the two lists, by ids or else by texts. Each best match gives a possible cut: the next user message of the
+       old chat after that match, or the end of the old chat.
+    2. If the new message has the id of an old one, it replaces that message. Prefer the cut there.
+    3. If nothing matches, the user may have edited the first imported message. Cut where the import in `first_input`
+       begins. Without an import, keep the whole old chat.
+    4. Exactly one cut must remain. The result has the whole turns before it.
+
+    In the example at the top of this file, the match covers `Q1 A1`. So `cuts` is `{2: 2}`: the cut is at `stored[2]`,
+    and two logged messages precede it. The result has one turn, and the ids that `Q1` and `A1` have in the log.
     """
     logged = chat_messages_in(conversation[:-1])
     new_ids = {one["id"] for one in conversation[-1:] if one["role"] == "user"}
@@ -93,6 +105,8 @@ def _import_starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
     """Returns the positions in the old chat at which the imported messages can begin.
 
     It aligns the reversed lists, so the end of a match is the start of the import.
+
+    For example, the old chat is `Q1 A1 Q2 A2`, and the app has imported only `Q2 A2`. The result is `[2]`.
     """
     if not _matches(old.messages, imported, old.is_complete):
         return []
@@ -112,7 +126,11 @@ def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: 
 
 
 def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
-    """Aligns at the last shared id, and extends that over equal texts. An app may keep the ids of only one role."""
+    """Aligns at the last shared id, and extends that over equal texts. An app may keep the ids of only one role.
+
+    For example, `stored` is `Q1 A1 Q2 A2`, and `logged` is `Q1 A1`, where only `Q1` has kept its id. That id aligns the
+    first messages, and the equal text of `A1` extends the match to `_Match(logged=2, stored=2)`.
+    """
     positions = {one.id: at for at, one in enumerate(stored, 1)}
     found: list[_Match] = []  # it has at most one match
     for count, one in enumerate(logged, 1):
@@ -130,7 +148,11 @@ def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match
 
 
 def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match]:
-    """Returns all best local alignments (Smith-Waterman). Only a skipped message of the user costs a point."""
+    """Returns all best local alignments (Smith-Waterman). Only a skipped message of the user costs a point.
+
+    For example, `stored` is `Q1 A1 Q2 A2`, and `logged` is `Q2 A2`. Two pairs are equal, so the best match has the
+    score 6, and ends at `logged=2, stored=4`. If the old chat has that turn twice in a row, there are two best matches.
+    """
     no_match = _Match()
     best: list[_Match] = []
     # The table has a row for each logged message, and a column for each stored one. `above` is the previous row.

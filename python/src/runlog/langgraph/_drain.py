@@ -110,6 +110,9 @@ class DrainHandler(BaseCallbackHandler):
         """Returns the running nodes around a namespace.
 
         The namespace of a subgraph with `checkpointer=True` lacks the ids of the tasks around it.
+
+        So the running node `outer:1` is around both `outer:1|inner:2` and `outer|inner:2`. A node is also around
+        itself.
         """
         around = []
         for node in [*self._must_finish]:

@@ -114,7 +114,15 @@ class _Failure(NamedTuple):
 
 
 class ToolCalls(BaseCallbackHandler):
-    """The tool calls of one invocation. As a callback handler, it also learns when their nodes begin and end."""
+    """The tool calls of one invocation. As a callback handler, it also learns when their nodes begin and end.
+
+    A call without a result can be in three collections:
+
+    - `_unfinished` has the calls that are running on this host, or were cancelled. `time_out` ends these.
+    - `_failures` has the calls that have raised on this host. A retry removes its call, and `finish` stores the rest.
+    - `state.tools_in_progress` is stored in the log, so it outlasts this host. It has the `no_repeat` calls that have
+      begun, and have not paused.
+    """
 
     run_inline = True
     raise_error = True
@@ -343,7 +351,13 @@ class ToolCalls(BaseCallbackHandler):
                 pass
 
     async def _result(self, call: _Call) -> Result:
-        """Returns the stored result, the outcome from a failed run, or the result of a new attempt."""
+        """Returns the result of a tool call, from the first of these sources that applies:
+
+        1. The result that is stored under the call key, because the node is running again.
+        2. The outcome that the call had in a failed run, if it must not run again.
+        3. The error INTERRUPTED, if a `no_repeat` tool has begun earlier and nobody knows how it has ended.
+        4. A new attempt of the tool.
+        """
         state = self._store.state
         if call.key in state.tool_results:
             return call.replay(self._saver.load(state.tool_results[call.key]))
@@ -443,7 +457,16 @@ class ToolCalls(BaseCallbackHandler):
         return self._live_events.result_events(call.namespace.rpartition("|")[0], results[0]) if results else []
 
     async def _execute(self, attempt: Attempt, call: _Call) -> Result:
-        """Runs the tool with its own resume values. It stores the interrupts that the tool raises."""
+        """Runs the tool with its own resume values. It stores the interrupts that the tool raises.
+
+        The tool can end in five ways:
+
+        1. It returns. This method returns its result.
+        2. It exceeds `tool_timeout`. This method returns an error message for the model.
+        3. It raises an interrupt. That is stored, and raised again.
+        4. It raises an ordinary exception. That is kept in `_failures`, and raised again.
+        5. It is cancelled, or raises LangGraph's other control flow. That is only raised again.
+        """
         # The tool runs from its start, so it gets the decisions on its earlier interrupts, followed by the new one.
         earlier = self._store.state.tool_resume_values.get(call.key)
         resume_values = self._saver.load(earlier) if earlier else []

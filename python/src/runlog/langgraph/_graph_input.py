@@ -3,6 +3,8 @@
 The conversation has AG-UI messages, and the graph's state has LangChain messages. The state lasts from run to run, so
 an input must have only what the state lacks. This module selects those messages and converts them. A reply has
 different ids on the two sides, so replies are compared by their text and their tool calls.
+
+In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 from collections.abc import Collection, Sequence
@@ -54,6 +56,9 @@ def new_for_graph(
 
     Such replies were imported, or come from another agent. `given` has the ids of the messages that the graph has got
     as input, and `run_ids` has the runs that have executed the graph.
+
+    For example, the conversation is `Q1 A1 Q2 B2 Q3`. The graph has got `Q1` and has written `A1`. Another agent has
+    replied to `Q2` with `B2`. The result is `Q2 B2 Q3`. Such a reply counts only after the last given message.
     """
     last_given = max((at for at, message in enumerate(conversation) if message["id"] in given), default=-1)
     new = []
@@ -93,6 +98,9 @@ def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], stat
     """Converts the items of a user-supplied input that come from `run.messages`, and drops those that the state has.
 
     A reply has another id in the state, so the model would get it twice.
+
+    For example, the input is a system message followed by `Q1 A1 Q2` from the conversation, and the state has `Q1 A1`.
+    The system message stays as it is. `Q1` is dropped by its id, and `A1` by its content. `Q2` becomes a HumanMessage.
     """
     by_id = {one["id"]: one for one in conversation}
     ids_in_state = {one.id for one in state}
@@ -153,6 +161,9 @@ def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) ->
     """Returns results for the calls that the last run has left open, because models reject a call without one.
 
     That run was lost, failed or was cancelled, or the user has sent a new message instead of a decision.
+
+    For example, the state ends with a reply that has the calls `c1` and `c2`, and with the result of `c1`. This returns
+    one result, for `c2`: the one in the conversation if it has one, and otherwise an error.
     """
     # Go back over the results at the end of the state, to the reply that has made the calls.
     with_result = set()

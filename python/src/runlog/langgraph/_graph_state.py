@@ -36,6 +36,13 @@ class GraphState:
     """The checkpoints of a branch, and what `invoke` and `durable_tools` store beside them.
 
     The fields about tools are keyed by call key, unless they say otherwise.
+
+    A tool call passes through these fields as follows:
+
+    1. `tool_begin` adds it to `tools_in_progress`. Only a `no_repeat` tool stores this operation.
+    2. If the tool raises an interrupt, `tool_pause` moves it to `tool_resume_values`, and the `ask` after that adds it
+       to `tool_interrupts`. The tool begins again after the decision.
+    3. `tool_result` moves it from `tools_in_progress` to `tool_results`. The entries of step 2 stay.
     """
 
     def __init__(self) -> None:
@@ -167,7 +174,11 @@ class GraphState:
     def _apply_interrupts(
         self, run_id: str, interrupt_ids: list[str], paused_call: str | None, paused_task: str | None
     ) -> None:
-        """Records the interrupts that the tool call `paused_call`, or the node `paused_task`, has raised."""
+        """Records the interrupts that the tool call `paused_call`, or the node `paused_task`, has raised.
+
+        For example, a node raises `i1` in run `r1`. Run `r2` resumes it, and the same task then raises `i2`. Now
+        `raised_in` is `{i1: r1, i2: r2}`, and `superseded_interrupts` is `{i1}`.
+        """
         self.raised_in.update(dict.fromkeys(interrupt_ids, run_id))
         if paused_call:
             self.tool_interrupts[paused_call] = interrupt_ids

@@ -47,6 +47,13 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
 
     `review` comes from the stored interrupt, so the approval covers the calls that the approver was shown. It raises
     RunlogError if a call does not allow the decision, or if the middleware would ignore an edit.
+
+    For example, for a review request that lists one call of the tool `pay` with the arguments `{"sum": 9}`:
+
+    - `{"approved": true}` gains `"decisions": [{"type": "approve"}]`.
+    - `{"approved": true, "editedArgs": {"sum": 5}}` gains a decision of the type `edit`, with these arguments.
+    - `{"decisions": [{"type": "approve"}]}` and `{"approved": false}` stay as they are.
+    - `{"editedArgs": {"sum": 5}}` raises, because it has neither `approved` nor a decision with that edit.
     """
     if not isinstance(payload, dict) or consent_in(payload) is False:
         return payload  # `rejection_for` converts denials

@@ -10,7 +10,9 @@ positional arguments, and `GraphState.apply` defines them all. `StateStore.commi
 
 *Readers* are the clients that follow the run's events, such as a frontend. They see the *conversation*, which can
 differ from the messages in the graph's state. A *determinism check* replays an agent against the records of a run,
-without running any step or node. A *namespace* is LangGraph's path of a subgraph, and "" for the outermost graph.
+without running any step or graph node. A *namespace* is LangGraph's path of a subgraph, and "" for the outermost graph.
+
+`execution.nodes` is the connection to the runlog nodes, which are the servers. It has nothing to do with graph nodes.
 """
 
 import asyncio
@@ -190,7 +192,7 @@ def _has_messages(input: Any) -> bool:
 
 
 def _coerced(context: Any, schema: Any) -> Any:
-    """Returns the object that nodes get for a context, as LangGraph would make it."""
+    """Returns the object that graph nodes get for a context, as LangGraph would make it."""
     is_class = isinstance(schema, type) and (dataclasses.is_dataclass(schema) or issubclass(schema, BaseModel))
     return schema(**context) if is_class and isinstance(context, dict) else context
 
@@ -269,6 +271,12 @@ class _Invocation:
 
         A new host executes the agent from its start, so this call of `invoke` can have begun or finished before.
         `host_input` is the `input` that the user's code has passed.
+
+        1. If the run has decisions and this is its first call of `invoke`, check them, and roll the state back if they
+           differ from those of a failed run. A run that only closes outdated interrupts returns here.
+        2. If an earlier host has finished this call, return the state that it has stored.
+        3. Choose the start: the decisions, the input of a new turn, or no input to continue at the checkpoint.
+        4. Record that this call has begun, run the graph, and return its final state.
         """
         # For each call of `invoke` that this run has begun, by name: the checkpoint at which it began.
         invocations = self._store.state.invocations[self._run_id]
@@ -301,7 +309,7 @@ class _Invocation:
             return await self._state_at(invocations[next_name])
 
         if "messages" in self._graph.channels:
-            # Load the model texts that an earlier host has streamed to readers, but that no node has saved.
+            # Load the model texts that an earlier host has streamed to readers, but that no graph node has saved.
             await self._unsaved_replies.take_over()
         start = await self._choose_start(host_input, reopened, has_begun=self._name in invocations)
         # A determinism check has now reached the end of the graph's records. `owes_graph` was true as long as the
@@ -328,8 +336,8 @@ class _Invocation:
             # This call starts a new turn.
             start.input, start.new_message_ids = await self._prepare_turn(host_input)
 
-        # A deploy can have removed a node that the checkpoint needs, and the reply would be lost. That does not matter
-        # if user messages are waiting, because they start a new turn.
+        # A deploy can have removed a graph node that the checkpoint needs, and the reply would be lost. That does not
+        # matter if user messages are waiting, because they start a new turn.
         continues_checkpoint = has_begun or reopened is not None
         if continues_checkpoint and not self._steering.waiting:
             await self._check_nodes()
@@ -377,9 +385,9 @@ class _Invocation:
         return await self._state_at(None)
 
     async def _check_nodes(self) -> None:
-        """Fails the run if the graph, or a subgraph that is a node, lacks a node that its checkpoint needs.
+        """Fails the run if the graph, or a subgraph that is a graph node, lacks a graph node that its checkpoint needs.
 
-        The checkpointer checks each other subgraph when that subgraph is called.
+        The checkpointer checks any other subgraph when that subgraph is called.
         """
         for namespace, saved in self._saver.unfinished():
             if (subgraphs := graphs_down_to(self._graph, namespace)) is not None:
@@ -391,7 +399,7 @@ class _Invocation:
         """Returns the resume values that the graph still needs."""
         decisions: Decisions = {}
         for id, decision in self._store.resume_values().items():
-            # Skip a decision that its node has used before raising another interrupt. LangGraph would apply it to
+            # Skip a decision that its graph node has used before raising another interrupt. LangGraph would apply it to
             # that next interrupt, which no person has seen yet.
             if id in self._store.state.superseded_interrupts:
                 continue
@@ -439,6 +447,16 @@ class _Invocation:
         """Returns an input with the messages that the graph lacks, and repairs what the last run has left unfinished.
 
         That run can have left tool calls without results, which models reject, or a partial reply that readers have.
+
+        The input's messages come from three lists:
+
+        - `results` has a result for each tool call that the state has left open. These come first.
+        - `partial_replies` has the replies that readers have got from a stopped run, and that the state lacks.
+        - `new_messages` has the new user messages, and the replies that this graph has not written.
+
+        The last two follow in the order of the conversation. If the user's code has passed messages, those follow
+        instead. For example, a run was lost during the tool call `c1`, and the user then sends `Q2`. The input has a
+        result for `c1`, and then `Q2`.
         """
         conversation = self._run.messages
         checkpoint_id = self._newest_checkpoint()
@@ -518,7 +536,12 @@ class _Invocation:
     async def _publish_missing_results(self, missing: list[ToolMessage]) -> list[ToolMessage]:
         """Publishes the tool results that readers lack, and returns `missing`.
 
-        If a call was started again and cut off, its result from an earlier decision is replaced by INTERRUPTED.
+        Each result in `missing` is one of three cases:
+
+        1. It is outdated, because a failed run has started the call after a later decision, and was cut off. It is
+           replaced by INTERRUPTED, and published.
+        2. It comes from the conversation, so readers have it already.
+        3. It is the placeholder MISSING_RESULT, because the call has no result anywhere. It is published.
         """
         events = []
         # The calls that failed runs have started after a decision.
@@ -547,7 +570,7 @@ class _Invocation:
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""
         others = (self._live_events, calls, self._contexts, self._usage, self._limit_counters, self._saver.write_order)
-        # The drain handler comes first, so that the other handlers do not see a node that it holds back.
+        # The drain handler comes first, so that the other handlers do not see a graph node that it holds back.
         handlers = [self._drain, HandlerGroup(*others, StreamEndCheck(self._live_events)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
         modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
@@ -557,7 +580,7 @@ class _Invocation:
             context=context,
             stream_mode=modes,
             subgraphs=self._streams_custom,
-            durability="sync",  # no node begins before its checkpoint is stored
+            durability="sync",  # no graph node begins before its checkpoint is stored
             version="v2",
         )
         is_paused = False
@@ -588,10 +611,10 @@ class _Invocation:
             await calls.finish()
             return is_paused
         finally:
-            # No node runs any more, so a drain (the graceful stop of the host) need not wait for one. The argument is
-            # the id of a node's task, and "" stands for all nodes.
+            # No graph node runs any more, so a drain (the graceful stop of the host) need not wait for one. The
+            # argument is the id of a graph node's task, and "" stands for all graph nodes.
             self._drain.writes_stored("")
-            # Take back the texts that readers have got from nodes that did not finish.
+            # Take back the texts that readers have got from graph nodes that did not finish.
             self._live_events.withdraw()
 
     def _publish_progress(self, value: Any) -> None:

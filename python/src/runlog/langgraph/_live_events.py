@@ -63,6 +63,18 @@ class LiveEvents(BaseCallbackHandler):
     """The callback handler that streams the text of models. It also computes the events for the checkpointer.
 
     LangChain calls the methods that begin with `on_`, also from the threads of synchronous nodes.
+
+    The text of a model call goes through these stages:
+
+    1. While the model writes, the text streams to readers. `_replies` keeps it until its node ends.
+    2. If the run stops now, the text stays as a partial reply, unless it is *provisional*: then it is withdrawn.
+       `_update_provisional` decides that.
+    3. If the model call or the node fails, or if the node pauses, the text is withdrawn.
+    4. If the node ends and writes the text as a message, `_message_events` ends it, and adds its tool calls.
+    5. If the node ends without writing it, `_end_unwritten_replies` ends or withdraws it. It can become an *unsaved
+       reply*, which stays only until the graph has a real reply.
+
+    A hidden reply skips these stages. It is not streamed, and readers get it only if a node puts it into the chat.
     """
 
     run_inline = True
@@ -297,6 +309,10 @@ class LiveEvents(BaseCallbackHandler):
 
         A cancelled node never says which of its texts it would have kept. So in a chat, a text stays only if it is the
         single candidate.
+
+        A *candidate* is a text that has begun to stream and has `may_stay`. For example, a node and a subagent stream
+        one text each. The node's text is the single candidate, so only the subagent's text is provisional. If a second
+        node begins to stream, all three are provisional.
         """
         with self._lock:
             texts = [reply for reply in self._replies.values() if reply.message.started]
@@ -308,7 +324,16 @@ class LiveEvents(BaseCallbackHandler):
                 self._execution.provisional.ids -= candidates
 
     def _reader_update(self, namespace: str, changes: Changes, replies: list[_Reply]) -> ReaderUpdate:
-        """Returns the events for a node's new messages, and ends the replies that have not become messages."""
+        """Returns the events for a node's new messages, and ends the replies that have not become messages.
+
+        `changes.new` has the new messages that the node has written. `replies` has the texts that its models have
+        streamed. They can differ, because a node may edit or drop a reply, or write a message without a model.
+
+        1. An assistant message for readers is published, and its streamed text, if any, is taken out of `replies`. Any
+           other assistant message is recorded as hidden.
+        2. A tool result is published. If readers have another result for that call, it becomes a correction.
+        3. The texts that remain in `replies` are ended or withdrawn.
+        """
         # The node has finished, so its texts no longer depend on whether the run stops.
         self._execution.provisional.ids -= {reply.message.id for reply in replies}
         self._update_provisional()

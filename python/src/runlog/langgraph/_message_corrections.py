@@ -46,7 +46,10 @@ def correction_events(corrections: Sequence[Correction], transcript: list[JsonOb
 
 
 def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> JsonObject | None:
-    """Returns the message of the transcript to which a correction applies."""
+    """Returns the message of the transcript to which a correction applies.
+
+    For example, the transcript has three replies with the text "OK". With `later=1`, this returns the second one.
+    """
     before = correction.before
     if before.role == "user":  # only a user message has the same id in the graph and in the transcript
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
@@ -69,7 +72,15 @@ def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
 
 
 class _Edit:
-    """Changes a transcript, and collects the events with the same effect."""
+    """Changes a transcript, and collects the events with the same effect.
+
+    Each correction changes `_transcript`, and adds small events if they can express the change. If they cannot, it sets
+    `_needs_snapshot`. `events` then returns, in this order: the small events, a snapshot of `_transcript` if one is
+    needed, and the events of added tool calls.
+
+    For example, a guardrail rewrites the last reply of this run. Small events withdraw the old text, and send the new
+    one. If the guardrail rewrites a user message, that needs a snapshot.
+    """
 
     def __init__(self, transcript: list[JsonObject], run_id: str) -> None:
         self._transcript, self._run_id = [*transcript], run_id

@@ -5,6 +5,8 @@ once. So `MessageTracker` keeps a copy of every message that it has seen, and co
 
 A *channel* is a key of a graph's state. The *chat* is the channel `messages` of the outermost graph. A *hidden* message
 is one that readers have not got, such as a draft. A `Correction` edits or removes a message that readers have.
+
+In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 import dataclasses
@@ -126,6 +128,19 @@ class MessageTracker:
 
         `read` has the messages in the node's input. `reply_ids` has the ids of the replies of its model calls. These
         replies always count as new, because a provider can reuse an id.
+
+        Each channel is compared in three versions: `before` has its messages as the node has read them, `written` has
+        the messages that the node returns, and `_entries` has the newest known version of every message of all
+        channels.
+
+        1. A message of `before` that the write removes can become a correction (see `_retracted`).
+        2. A written message that `_entries` lacks is new.
+        3. A written message that `_entries` has can be unchanged, edited, or moved into the chat (see
+           `_record_rewrite`).
+        4. A tool call that a person has edited becomes a correction.
+
+        For example, a node reads `Q1 A1` from the chat, and returns `Q1 A1 A2` with another text in `A1`. The result
+        has `A2` as a new message, and a correction for `A1`.
         """
         changes = Changes()
         graph = _graph(namespace)
@@ -258,6 +273,14 @@ class MessageTracker:
 
         - The write removes the end of the last turn, and keeps all messages before that end.
         - The write removes an assistant text of the last turn, and keeps the user message of that turn.
+
+        For example, `before` is `Q1 A1 Q2 C R A2`, where `C` is a reply with a tool call, and `R` is its result:
+
+            the write removes    readers lose
+            Q1 A1                nothing
+            C R A2               C R A2 (the first exception)
+            Q1 A1 C R A2         A2 (the second exception)
+            all six              nothing
         """
         removed = {item.id for item in _items(value) if isinstance(item, RemoveMessage)}
         if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):  # the write replaces the whole list

@@ -198,6 +198,15 @@ def continue_at_checkpoints(
     """
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
+        """Runs before a graph's first superstep. `call` is LangGraph's original method.
+
+        1. Wrap the channels, so that checkpoints contain their whole values.
+        2. If LangGraph wants to resume a subgraph that is in fact called anew, turn the resuming off.
+        3. If the graph continues at a checkpoint, and is a subgraph: make it reuse the writes of its finished nodes,
+           unless the config selects a checkpoint ("time travel"). Also check that it has the nodes that it needs.
+        4. If the graph continues at a checkpoint, subtract the supersteps that this run has made already from
+           `loop.stop`, the superstep at which `recursion_limit` ends the graph.
+        """
         loop.channels = with_whole_values(loop.channels)
         settings, checkpoint_settings = loop.config["configurable"], loop.checkpoint_config["configurable"]
         if settings.get(_names.CONFIG_KEY_RESUMING):

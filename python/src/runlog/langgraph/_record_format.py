@@ -10,6 +10,14 @@ are made small in two stages:
 
 An inflated text is a line of JSON, `[pieces, operations]`, and then the bytes of the new pieces. In `pieces`, a number
 is the length of a piece of bytes, and an array is a group.
+
+For example, with pieces far smaller than real ones:
+
+    [[3,2,[0,1]],[["tool_result","KEY",["msgpack",2]]]]
+    abcde
+
+If this is the first text, piece 0 is `abc`, piece 1 is `de`, and piece 2 is the group of both. So the value in the
+operation is `abcde`.
 """
 
 import base64

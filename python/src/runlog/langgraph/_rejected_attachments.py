@@ -23,6 +23,9 @@ class RejectedAttachments:
 
     A file is looked up by its message id and its name. But the user's code or a reducer can give a message an id that
     the conversation lacks. Then the name alone decides.
+
+    For example, the message `m1` has the rejected file `a` and the accepted file `b`. In a loaded message with the id
+    `m1`, every attachment except `b` becomes a placeholder. In a message with an unknown id, only `a` does.
     """
 
     def __init__(self, rejected: RejectedMessages | None = None) -> None:

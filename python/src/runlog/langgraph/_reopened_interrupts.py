@@ -8,6 +8,8 @@ until the graph has their results. Here, a *failed* run is also one that was can
 A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled interrupt, `"reject"`, `{"type":
 "reject"}`, or an `approved` that is `false`, `null`, `0` or `""`. For a tool that is not in `no_repeat`, `false`,
 `"no"` and `{"approved": "false"}` count, too.
+
+In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 from collections.abc import Iterable, Iterator
@@ -29,7 +31,12 @@ from ._unfinished_tool_calls import StartedCall, StartedCalls
 
 
 class ReopenedInterrupts:
-    """Compares the decisions of this run with those of the failed runs before it."""
+    """Compares the decisions of this run with those of the failed runs before it.
+
+    `_failed` has the decisions of these failed runs, by run id. `_decisions` has the same, and also those of this run.
+    `store.history` is the list of *changes* that make up the state: each is a step record with its operations. It is
+    split at `_first_after_interrupt`. The changes before that index give `_state_at_interrupt`.
+    """
 
     def __init__(self, saver: Saver, failed: dict[str, Decisions]) -> None:
         self._saver, self._store, self._failed = saver, saver.store, failed
@@ -55,7 +62,15 @@ class ReopenedInterrupts:
         return cls(saver, await store.lineage.failed_at_end(run_ids, store.state.raised_in))
 
     async def prepare(self, live_events: LiveEvents) -> "ReopenedInterrupts":
-        """Rolls back or restores the state if the decisions require it. It returns an object for the new state."""
+        """Rolls back or restores the state if the decisions require it. It returns an object for the new state.
+
+        For example, run `r1` raises an interrupt, and `r2` approves it and fails. There are three cases:
+
+        1. `r3` approves, too. The state stays, and the graph continues where `r2` has stopped.
+        2. `r3` denies. The state is rolled back to the end of `r1`.
+        3. `r3` has denied and failed, and `r4` approves again. The rollback is undone, and the graph continues where
+           `r2` has stopped. But if a tool has begun in `r3`, the state is rolled back to the end of `r1`, as in case 2.
+        """
         store = self._store
         if self._decisions_differ() and (run_id := await self._run_with_same_decisions()):
             # The person has returned to an earlier decision, so undo the rollback of the run that had it.
@@ -158,6 +173,10 @@ class ReopenedInterrupts:
         """Yields `untold` operations, which save the messages that readers have got since the interrupt.
 
         The checkpointer inserts them again after the rollback, because they can tell the model of further effects.
+
+        For example, a channel had `Q1 A1` at the interrupt, and has `Q1 A1 R1 A2 R2` now. `R1` and `R2` are the results
+        of the calls in `A1` and `A2`. The operation saves `A2 R2`, with the id of `A1` as their position. `R1` is left
+        out, because the graph reaches the call in `A1` again.
         """
         state, thread = self._store.state, self._execution.held_run.thread_id
         last_failed_run = [*self._failed][-1]

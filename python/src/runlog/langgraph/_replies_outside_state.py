@@ -1,10 +1,12 @@
-"""Handles the texts of models that their nodes have not saved in a message, such as the output of a guardrail.
+"""Handles the texts of models that their graph nodes have not saved in a message, such as the output of a guardrail.
 
 Readers have got such an *unsaved reply* while it streamed. It may be internal, but it may also be the graph's result.
 So it is ended with a mark in its metadata, and withdrawn as soon as the graph has a real reply. Otherwise it stays.
 
-It also stays if its node returns nothing, or if the run ends without a host. A stopped node keeps its newest text.
-In this file, a *text* is an assistant message with content.
+It also stays if its graph node returns nothing, or if the run ends without a host. A stopped graph node keeps its
+newest text. In this file, a *text* is an assistant message with content.
+
+`execution.nodes` is the connection to the runlog nodes, which are the servers.
 """
 
 from collections import defaultdict
@@ -40,7 +42,14 @@ class UnsavedReplies:
         self._has_any = False  # whether this run, or one that it retries, has published an unsaved reply
 
     async def take_over(self) -> None:
-        """Loads the unsaved replies of earlier hosts. A retry republishes the ones that the failure has withdrawn."""
+        """Loads the unsaved replies of earlier hosts. A retry republishes the ones that the failure has withdrawn.
+
+        1. Read the texts of this run and of the runs that it retries, except those that a dead host has left
+           unfinished.
+        2. Track the unsaved replies of this run again, so that a real reply can still withdraw them.
+        3. If this run is a retry, and none of the texts is a real reply, publish the unsaved replies that the
+           transcript has lost.
+        """
         held_run = self._execution.held_run
         if held_run.lease_number == 1 and not held_run.is_retry:
             return  # this is the first host
@@ -104,7 +113,10 @@ class UnsavedReplies:
         self._execution.provisional.ids.add(message_id)
 
     async def _publish_again(self, published: set[str]) -> None:
-        """Republishes the unsaved replies of the retried runs. A retry skips finished nodes, and would lose them."""
+        """Republishes the unsaved replies of the retried runs.
+
+        A retry skips finished graph nodes, and would lose them.
+        """
         execution = self._execution
         for run_id in execution.branch["runIds"]:
             if run_id not in self._own_runs or run_id == execution.held_run.run_id:

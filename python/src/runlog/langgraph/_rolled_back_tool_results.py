@@ -4,6 +4,8 @@ Example: a person approves a payment, the tool pays, the run fails, and the pers
 rolled back to the interrupt (see `_reopened_interrupts`), but the payment stays. The model must learn of it, or it
 could pay again. Such a tool call is an *effect*: a dictionary with the fields of `StartedCall`. The effect is
 *settled*, and forgotten, when a node writes the message with its result.
+
+In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 from collections.abc import Iterable
@@ -56,6 +58,14 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
 
     It returns False if that is too early: `last_id` is still the last message, or its tool calls lack results. A node
     may then still treat the last message as the subject of the interrupt.
+
+    For example, `last_id` is the id of `A1`, and the rolled-back messages are `A2 R2 A3`. `R1` and `R2` are the results
+    of the tool calls in `A1` and `A2`:
+
+        before         after
+        Q1 A1          unchanged, because it is too early
+        Q1 A1 R1       Q1 A1 R1 A2 R2 (without A3, which would end the prompt)
+        Q1 A1 R1 Q2    Q1 A1 R1 A2 R2 A3 Q2
     """
     ids = [field_of(message, "id") for message in messages]
     if last_id not in ids[:-1]:

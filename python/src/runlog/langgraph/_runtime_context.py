@@ -6,6 +6,11 @@ This module compares snapshots of the object, stores the differences, and applie
 A stored entry is JSON: `{"by": its node or tool, "beside": [others that may have written], "changes": [...]}`. If the
 changes cannot be stored, `"lost"` has the reason instead. When several nodes or tools run at once, nobody knows which
 one has written. So the run fails if the last entry has a `beside`: that node would run again, and write twice.
+
+For example, the nodes `a` and `b` run in parallel, and one of them changes the object:
+
+1. `a` ends, and stores the change with `"beside": ["node b"]`. If the host dies now, the run fails.
+2. `b` ends, and stores an entry with no changes and an empty `beside`. Now a new host can restore the object.
 """
 
 import json
@@ -83,7 +88,13 @@ class _Watch:
 
 
 class RuntimeContexts(BaseCallbackHandler):
-    """The context objects of one invocation. A graph inside a node can have its own. Any thread may call this."""
+    """The context objects of one invocation. A graph inside a node can have its own. Any thread may call this.
+
+    *Work* is one execution of a node or of a tool. `_running` has all work that runs now, and `_nodes` finds the work
+    of a node by its namespace. Each context object has a `_Watch`, whose `writers` are the work that was running when
+    the object changed. Whenever work begins or ends, a new snapshot updates the writers. When a writer ends, the
+    changes so far are stored with it.
+    """
 
     run_inline = True
 

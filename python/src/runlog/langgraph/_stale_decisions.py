@@ -22,6 +22,13 @@ async def check_decisions(
 
     It returns False if the run only closes older interrupts. The graph must not run then, because it would raise its
     open interrupts again.
+
+    The function sorts the run's decisions into three groups:
+
+    - `overtaken`: the graph has had another turn since it raised the interrupt.
+    - `ignored`: the overtaken ones whose interrupt is not open now, and those for interrupts of other branches. Among
+      these, an approval fails the run, and a denial is harmless.
+    - `approved`: the approvals of tool calls that are not ignored. The graph must have a paused node for them.
     """
     thread = {"thread_id": store.execution.held_run.thread_id}
     decisions = store.decisions()

@@ -66,7 +66,11 @@ class StateLineage:
         return self._ending_with(newest) if newest else {}
 
     async def of_sibling_run(self, chain: Chain, interrupt_ids: Collection[str]) -> Chain | None:
-        """Returns the chain of the newest run of another branch that has resumed an interrupt of `chain` and failed."""
+        """Returns the chain of the newest run of another branch that has resumed an interrupt of `chain` and failed.
+
+        For example, `r1` has raised an interrupt, and `r2` has resumed it and failed. This run also continues `r1`, so
+        it is a sibling of `r2`, and `chain` is `r1`. The result is the chain `r1 r2`. Without such a run, it is None.
+        """
         all_runs, in_chain = [*self._runs], [*chain]
         newer = all_runs[all_runs.index(in_chain[-1]) + 1 :]
         failed = await self.failed_at_end(chain, interrupt_ids)
@@ -81,7 +85,11 @@ class StateLineage:
         return None
 
     async def failed_at_end(self, run_ids: Collection[str], interrupt_ids: Collection[str]) -> dict[str, Decisions]:
-        """Returns, by run, the decisions of the last runs in a row that resumed interrupts and did not finish."""
+        """Returns, by run, the decisions of the last runs in a row that resumed interrupts and did not finish.
+
+        For example, `run_ids` is `r1 r2 r3 r4`. `r1` has raised the interrupt, `r2` and `r3` have resumed it and
+        failed, and `r4` is this run. The result has `r2` and `r3`.
+        """
         failed: dict[str, Decisions] = {}
         # The first run of a chain cannot have resumed an interrupt of that chain.
         for run_id in reversed([*run_ids][1:]):
@@ -104,7 +112,11 @@ class StateLineage:
         return {}
 
     def _ending_with(self, newest: str) -> Chain:
-        """Follows the `after` links from a run back to the first one. It raises if a run is missing."""
+        """Follows the `after` links from a run back to the first one. It raises if a run is missing.
+
+        For example, the first record of `r3` has `"after": ["r1", 2]`, and `r1` has no link. The chain is `r1 r3`. It
+        has all records of `r3`, and the records of `r1` that come before its third record with operations.
+        """
         chain: Chain = {}
         link: RunLink | None = [newest, None]  # without a count, all records of the run are used
         while link:

@@ -198,6 +198,13 @@ class StateStore:
 
         With `expects_checkpoint`, the append waits briefly so that the next checkpoint can share it. The append
         continues if the caller is cancelled, because later records could not be decoded without this one.
+
+        A commit takes these steps:
+
+        1. It takes the `deferred_operations` along.
+        2. It joins `_open_batch`, the commit that waits for its append, or else becomes the new open batch.
+        3. The batch's task (`_commit`) waits for earlier appends, closes the batch, and appends it.
+        4. After the append, `_apply` changes the state in memory. Then all callers of the batch return.
         """
         commit = _Commit(
             [*self.deferred_operations, *operations], [*events], record, corrections, [*counters], expects_checkpoint
@@ -301,6 +308,12 @@ class StateStore:
 
         - `take_back` rolls the history back to the end of a run.
         - `bring_back` undoes a rollback: it restores the history that ended with a run.
+
+        For example, the history has the records of the runs `r1 r2`:
+
+            run    operation        history     histories_before_rollback
+            r3     take_back r1     r1 r3       {r2: r1 r2}
+            r4     bring_back r2    r1 r2 r4    {r3: r1 r3}
         """
         encoded = encoded_operations(record)
         operations = self.format.decode(encoded) if encoded else []

@@ -1,15 +1,21 @@
-"""Decides which messages of a graph belong to the chat, and which to a subgraph that works beside it.
+"""Decides which messages of a graph belong to the chat, and how readers see the other messages.
 
-The chat is the key `messages` of the outermost graph.
+The *chat* is the key `messages` in the state of the outermost graph. It is the conversation with the user. A graph can
+contain subgraphs, which have messages, too. There are three kinds of subgraph:
 
-A subgraph that is a node, and has `messages` in its output, shares that key. Each other subgraph is a worker. Readers
-see its messages, but the graph's next input gets none of them:
+1. A subgraph that *shares the chat*. It was added with `add_node`, and has `messages` in its output. The same must hold
+   for all subgraphs around it. Its messages are ordinary messages of the chat.
+2. A *worker that may write the reply*. The function of a graph node calls it with the user's message, as in
+   `await helper.ainvoke({"messages": state["messages"]})`. Such a function often returns the worker's reply as its own.
+   So readers see these messages like those of the chat, but marked with `WORKER_METADATA`.
+3. A *subagent*, which is any remaining subgraph, such as an agent inside a tool. Readers see its messages with AG-UI's
+   field `subagentRunId`, so a frontend can show them apart from the chat.
 
-- A node that calls a worker with the user's message often returns the worker's reply. So the messages of such a worker
-  are shown like those of the chat, and differ only by `WORKER_METADATA`.
-- Each other worker is shown as an AG-UI subagent.
+*Worker* is the common name for kinds 2 and 3: every subagent is a worker, but not every worker is a subagent. The
+messages of workers are in the transcript, but the graph does not get them with its next input.
 
-A *namespace* is LangGraph's path of the nodes around a graph, such as `outer:TASK_ID|inner:TASK_ID`.
+A *namespace* is LangGraph's path of the graph nodes around a subgraph, such as `outer:TASK_ID|inner:TASK_ID`. It is
+empty for the outermost graph.
 """
 
 import hashlib
@@ -33,13 +39,17 @@ _NAME_CHARACTERS = 50  # keeps a `subagentRunId` below the limit of 256 bytes
 
 
 class Subgraphs:
-    """The subgraphs of one invocation. `namespace` is always that of a graph."""
+    """Tells the three kinds of subgraph apart, during one call of `invoke`.
+
+    `is_chat` is true for kind 1, and `subagent_at` returns an id for kind 3. A subgraph with neither is of kind 2.
+    """
 
     def __init__(self, graph: Graph) -> None:
         self.has_chat = "messages" in graph.channels
         """Without a chat, there are no workers, and each message can be the graph's reply."""
         self._graph = graph
-        # The namespaces that `record_user_message` and `record_in_tool` have got.
+        # The namespaces of the subgraphs that have got a user message of the chat, and of those that a tool has called.
+        # Only the running graph shows these two facts, so the callback handler reports them.
         self._with_user_message: set[str] = set()
         self._in_tools: set[str] = set()
 
@@ -52,7 +62,7 @@ class Subgraphs:
         if self.is_chat(namespace, "messages") or self._may_write_reply(namespace):
             return None
         names = node_names(namespace)
-        name = names[-1][:_NAME_CHARACTERS] if names else ""  # the node that calls the graph
+        name = names[-1][:_NAME_CHARACTERS] if names else ""  # the graph node that calls the graph
         return f"{name}-{hashlib.sha256(namespace.encode()).hexdigest()[:12]}"
 
     def record_user_message(self, namespace: str) -> None:
@@ -64,7 +74,7 @@ class Subgraphs:
         self._in_tools.add(namespace)
 
     def _may_write_reply(self, namespace: str) -> bool:
-        """Reports whether the code of a node has called this graph with the user's message."""
+        """Reports whether a subgraph is of kind 2: a graph node's function has called it with the user's message."""
         is_called_by_node = namespace not in self._in_tools and graphs_down_to(self._graph, namespace) is None
         return is_called_by_node and namespace in self._with_user_message
 
@@ -74,12 +84,19 @@ class Subgraphs:
 
 
 def node_names(namespace: str) -> list[str]:
-    """Returns the names of the nodes in a namespace, the outermost first. It skips LangGraph's numeric counters."""
+    """Returns the names of the graph nodes in a namespace, the outermost first.
+
+    It skips LangGraph's numeric counters.
+    """
     return [part.partition(":")[0] for part in namespace.split("|") if part and not part.isdigit()]
 
 
 def graphs_down_to(outermost: Graph, namespace: str) -> list[Graph] | None:
-    """Returns the subgraphs on the way to a namespace, or None unless each is itself a node of the one before it."""
+    """Returns the subgraphs on the way to a namespace, the outermost first, if each was added with `add_node`.
+
+    For `a:ID|b:ID`, the result is the subgraph that is the graph node `a`, and then its graph node `b`. The result is
+    None if `a` or `b` is a function that calls a subgraph. For the empty namespace, it is an empty list.
+    """
     graphs = [outermost]
     for part in namespace.split("|") if namespace else ():
         node = graphs[-1].nodes.get(part.partition(":")[0])
@@ -90,13 +107,28 @@ def graphs_down_to(outermost: Graph, namespace: str) -> list[Graph] | None:
 
 
 def is_from_worker(message: JsonObject) -> bool:
-    """Reports whether a message of the transcript was written outside the chat."""
+    """Reports whether a worker (kind 2 or 3) has written a message of the transcript.
+
+    The mark of kind 2 can be on the message itself, or on one of its tool calls.
+    """
     parts = dicts_in([message], message.get("toolCalls"))
     return is_from_subagent(message) or any(_MARK in object_in(part, "metadata") for part in parts)
 
 
 def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[JsonObject], bool]) -> list[Any]:
-    """Drops the replies that `is_work` selects, and their tool results, from an input. Replies in the state stay."""
+    """Returns the messages of a graph's input without the replies of workers, and without their tool results.
+
+    The user's code can pass the whole transcript as `input`, and that includes the messages of workers. `state` has the
+    messages that the chat has now. `is_work` reports whether an assistant message is a worker's and should be dropped.
+    The caller passes `is_from_worker` to drop kinds 2 and 3, or `is_from_subagent` to drop only kind 3.
+
+    For example, with `is_from_worker`:
+
+        user message                         kept
+        subagent's reply with the call c1    dropped
+        result of c1                         dropped, because its call was dropped
+        worker's reply that `state` has      kept, because a graph node has put it into the chat
+    """
     replies = [one for one in state if isinstance(one, BaseMessage)]
     ids = {one.get("id") for one in dicts_in(state)}
 

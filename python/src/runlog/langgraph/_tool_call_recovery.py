@@ -23,7 +23,17 @@ from ._unfinished_tool_calls import StartedCall
 
 
 class EarlierCalls:
-    """The calls of failed runs, in one invocation."""
+    """The calls of failed runs, in one invocation.
+
+    Three collections know of such calls, and one call can be in several:
+
+    - `state.effects` has the calls that had begun before a rollback, with their outcomes. `outcome` and
+      `replace_rejections` give these outcomes to the graph.
+    - `_started` has the calls that have begun since the interrupt and have no result in the graph, with or without a
+      rollback. `continue_as` continues their steps.
+    - `journal.earlier` has the steps of the failed runs as the cluster reports them. `continue_as` falls back to it for
+      a run that is not part of the graph's state.
+    """
 
     def __init__(
         self, saver: Saver, live_events: LiveEvents, contexts: RuntimeContexts, started: dict[str, StartedCall]

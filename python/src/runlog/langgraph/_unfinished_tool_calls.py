@@ -52,6 +52,9 @@ class StartedCall:
         """Returns the step that a new attempt continues.
 
         It leaves out each failure after which nothing has begun in the same scope, so that such a step is tried again.
+
+        For example, the inner step `a` has failed, and the tool has then begun `b`, which has failed, too. The failure
+        of `a` stays, because the tool has built on it. The failure of `b` is left out.
         """
         # For each scope, the index of the last record with which a step has begun there.
         last_begins = {scope_of(record["begin"]): n for n, record in enumerate(self.records) if "begin" in record}
@@ -117,7 +120,15 @@ class StartedCall:
 
 
 class StartedCalls:
-    """Reads the changes after an interrupt in their order, because models reuse the ids of calls."""
+    """Reads the changes after an interrupt in their order, because models reuse the ids of calls.
+
+    The result is two collections of calls that have begun. `before_interrupt` selects them by when the model has made
+    them, and `open` by whether they still lack a result. A call can be in both.
+
+    For example, the model makes the call `c1`, and the graph pauses for an approval. After that, `c1` runs and returns.
+    The model then makes `c2`, which begins, and the run fails. Now `before_interrupt` has `c1` with its result, and
+    `open` has `c2`. A rollback needs the first collection, and a run that continues needs the second.
+    """
 
     def __init__(
         self, effects: Mapping[str, JsonObject], values_at_interrupt: Iterable[Any], load: Callable[[StoredValue], Any]
