@@ -17,8 +17,8 @@ const behaviours = /** @type {const} */ ({
 });
 
 /**
- * @typedef {"send" | "regenerate" | "edit" | "edit with a new id" | "older version" | "reload" | "remove the first
- *   turn" | "remove the last reply"} Action
+ * @typedef {"send" | "regenerate" | "edit" | "edit with a new id" | "older version" | "reload"
+ *   | "remove the first turn" | "remove the last reply"} Action
  * @typedef {{ action: Action, end?: keyof typeof behaviours, choice?: number }} Move `choice` selects a message or a
  *   version
  */
