@@ -49,8 +49,6 @@ export class Item {
   opens = false;
   /** Whether this is a chunk that belongs to no stream. */
   hasNoStream = false;
-  /** Whether the strict part has matched, so that only the delta is still to be compared. */
-  isStrictMatched = false;
   /** How many characters of the delta the log already has. */
   matchedChars = 0;
   /** The offset of a stored event. */
@@ -284,7 +282,6 @@ export class Alignment {
     this.#strict.shift();
     this.#ahead -= stored.size;
     this.#dropNoticesBefore(stored.sequence);
-    item.isStrictMatched = true;
     if (item.text !== "") await this.#matchDelta(item);
   }
 
