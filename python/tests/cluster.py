@@ -14,9 +14,9 @@ from typing import Any
 
 import httpx
 
-from runlog._cluster._levels import LEVEL_10_ENDINGS
-
 REPOSITORY = Path(__file__).resolve().parents[2]
+# Hosts of earlier releases import this file, too. So it takes no private name from the package.
+MIN_LEVEL = 10
 
 
 class Cluster:
@@ -87,8 +87,8 @@ class Cluster:
         """A new cluster needs a moment to learn the versions of its nodes. Until then it lacks the newer features."""
         deadline = time.monotonic() + 300
         for url in self.urls:
-            while self.http.get(f"{url}/v1/access").json().get("level", 0) < LEVEL_10_ENDINGS:
-                assert time.monotonic() < deadline, f"{url} does not reach the level {LEVEL_10_ENDINGS}"
+            while self.http.get(f"{url}/v1/access").json().get("level", 0) < MIN_LEVEL:
+                assert time.monotonic() < deadline, f"{url} does not reach the level {MIN_LEVEL}"
                 time.sleep(0.05)
 
     def _is_ready(self, url: str) -> bool:
