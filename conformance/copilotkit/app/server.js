@@ -3,7 +3,7 @@ import { createReadStream } from "node:fs";
 import { createServer } from "node:http";
 import { createCopilotNodeHandler } from "@copilotkit/runtime/v2/node";
 import "./host.js";
-import { handler } from "./route-handlers.js";
+import { handler } from "./route.js";
 
 const runtime = createCopilotNodeHandler(handler);
 
