@@ -154,7 +154,7 @@ class _Replay(AppendBatcher):
             return None
         diverged = self._divergence(execution, error)
         # There was nothing to compare if the run has no steps, or if the agent has not replayed its graph's records.
-        if not diverged and (execution.owes_graph or not _has_steps(execution)):
+        if not diverged and (execution.has_unreplayed_graph or not _has_steps(execution)):
             return None
         return _Finding(diverged, self._reordering(execution))
 
@@ -176,7 +176,7 @@ class _Replay(AppendBatcher):
     async def _call(self, run: Run) -> object:
         """Calls the agent, unless the run has no steps to compare."""
         self._execution = run._execution
-        self._execution.fatal.is_hurried = True  # wait only briefly for a recorded call that is missing
+        self._execution.fatal.has_short_grace = True  # wait only briefly for a recorded call that is missing
         if not _has_steps(self._execution):
             self._held_run.stop(_check_over_error())
             return None
@@ -184,12 +184,12 @@ class _Replay(AppendBatcher):
 
     def _is_complete(self) -> bool:
         """Returns whether the agent has reached the end of the records."""
-        # The agent is `behind` while it has not repeated all recorded steps.
-        if not (execution := self._execution) or execution.scopes.agent.behind:
+        # The agent is `has_unreplayed_steps` while it has not repeated all recorded steps.
+        if not (execution := self._execution) or execution.scopes.agent.has_unreplayed_steps:
             return False
         # The records of a LangGraph graph are replayed apart from the steps. The agent must have reached their end,
         # too, unless the check cannot compare that graph.
-        return not execution.owes_graph or execution.skips_graph
+        return not execution.has_unreplayed_graph or execution.cannot_check_graph
 
     def _reordering(self, execution: Execution) -> Reordered | None:
         step = execution.scopes.agent.early_calls.reordered
@@ -204,7 +204,9 @@ class _Replay(AppendBatcher):
         # A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
         if fatal_error and fatal_error.code == "context_lost" and self._is_held:
             return None
-        has_failed_in_graph = execution.owes_graph and (fatal_error or error)  # before the end of the graph's records
+        has_failed_in_graph = execution.has_unreplayed_graph and (
+            fatal_error or error
+        )  # before the end of the graph's records
         if not entry and not has_failed_in_graph:
             return None
         step = entry.name if entry else _GRAPH
@@ -218,7 +220,7 @@ class _Replay(AppendBatcher):
 
 
 def _has_steps(execution: Execution) -> bool:
-    return bool(execution.journal.begun or execution.journal.finished)
+    return bool(execution.journal.attempt_counts or execution.journal.finished)
 
 
 def _check_over_error() -> RunlogError:

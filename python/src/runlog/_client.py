@@ -497,7 +497,7 @@ class Client:
         fields["startAt"] = start_time(start_at)
         fields["retainMs"] = _retain_ms(retain)
         fields["runId"] = await self._new_run_id(thread_id, key) if run_id is None else run_id
-        created = await self._session.asking.ask(self._tenant.sent(fields), key)
+        created = await self._session.run_creator.ask(self._tenant.sent(fields), key)
         return typed_id(self._tenant.in_program(created), agent)
 
     @overload
@@ -530,7 +530,7 @@ class Client:
         The retry keeps the failures of steps that may have lost a race, or may have been handled. If there are such
         steps, the returned id is a RunId that names them in `kept_failures`. `retry_kept` runs them again, too.
         """
-        run = await self._session.asking.retry(
+        run = await self._session.run_creator.retry(
             self._tenant.in_cluster(run_id),
             force=flag_of(force, "force"),
             from_step=from_step,
@@ -665,7 +665,7 @@ class Client:
         run_id, sent = self._tenant.in_cluster(run_id), self._tenant.sent_event
         body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
         session = self._session
-        async with session.appending.locked(run_id):
+        async with session.append_locks.locked(run_id):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
             numbers: AppendNumbers = {
                 "producerId": session.producer if producer is None else producer,
@@ -934,7 +934,7 @@ class Client:
 
         Only a secure cluster gives a run the tenant of its thread. There, a ticket for a thread may name no run.
         """
-        if not self._tenant.prefix or (thread_id is not None and not await self._session.asking.is_open()):
+        if not self._tenant.prefix or (thread_id is not None and not await self._session.run_creator.is_open()):
             return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 

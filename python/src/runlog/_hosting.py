@@ -31,7 +31,7 @@ from ._records._terminal_event import error_event, finished_event, usage_field
 from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
-from ._runtime._exit_guard import contained
+from ._runtime._exit_guard import contain_exits
 from ._runtime._threads import watch_threads
 from ._runtime._user_functions import uninterrupted
 from ._steps._execution import Execution
@@ -137,7 +137,7 @@ class Hosting:
         self._leases.drop(self._held_run)
         if self._execution:
             self._execution.waits.close()
-            for racer in self._execution.racers:
+            for racer in self._execution.race_tasks:
                 racer.cancel()
         await self._writer.close()
 
@@ -157,7 +157,7 @@ class Hosting:
         """Calls the agent, and stores the end of the run. It raises CancelledError if the run has stopped."""
         result, failure = None, None
         try:
-            result = await contained(self._call(agent))
+            result = await contain_exits(self._call(agent))
         except Exception as error:
             failure = error
         except asyncio.CancelledError as error:
@@ -277,8 +277,8 @@ class Hosting:
         # `returned` is the JSON of the result, or None if the log does not get it. `unset` describes the fields of
         # pydantic models in it that were not set.
         is_stored = execution.result_is_stored and not interrupts
-        returned = result_to_json(execution.for_caller(result), execution.declared) if is_stored else None
-        unset = [] if returned is None else unset_of_result(execution.for_caller(result), execution.declared)
+        returned = result_to_json(execution.result_for_caller(result), execution.typed_agent) if is_stored else None
+        unset = [] if returned is None else unset_of_result(execution.result_for_caller(result), execution.typed_agent)
         # A caller reads the result from a step record, unless RUN_FINISHED has it.
         for_caller: JsonObject = {"unset": unset} if unset else {}
         if returned is not None and self._host.publishes_result:
@@ -306,7 +306,7 @@ class Hosting:
     async def _fail(self, failure: Exception) -> None:
         """Stores RUN_ERROR, after a record with the details of the failure if the log accepts that."""
         if self._execution:
-            self._execution.provisional.withdraw()  # the live text of unfinished work leaves the transcript
+            self._execution.provisional_texts.withdraw()  # the live text of unfinished work leaves the transcript
         if self._journal:  # the journal was read, so all nodes hide step records from readers
             try:
                 record = step_record(failure_of(failure, self._held_run.run_id))
@@ -326,7 +326,7 @@ class Hosting:
         reason = self._held_run.stopped.result()
         # Withdraw unfinished live text at once, because the cluster may end a cancelled run before the agent's cleanup.
         if reason.code == "cancelled" and self._execution:
-            self._execution.provisional.withdraw()
+            self._execution.provisional_texts.withdraw()
         await self._cancel_tasks(work)
 
         if reason.code in ("fenced", "producer_fenced"):  # another host has the run, so this one can write nothing
@@ -336,7 +336,7 @@ class Hosting:
         if reason.code == "too_large" or has_fatal_error:
             return await self._give_back_or_fail(reason)
         if reason.code == "cancelled" and self._execution:
-            self._execution.provisional.withdraw()  # again, for the text of the agent's cleanup
+            self._execution.provisional_texts.withdraw()  # again, for the text of the agent's cleanup
             self._cancel_open_calls(self._execution)
             await self._await_functions(self._execution, work)
         return await self._report_stop(reason)
@@ -383,7 +383,7 @@ class Hosting:
 
         After a cancel, the cluster closes only the calls of this run. An approved call belongs to an earlier one.
         """
-        has_result_by_call_id = execution.calls
+        has_result_by_call_id = execution.has_result_by_call_id
         begun_by_failed_runs = execution.journal.retried_calls  # in a retry: the calls of the runs before it
         # These calls need no result from this host: they have one, or the cluster will add it.
         closed = {
@@ -396,7 +396,7 @@ class Hosting:
 
     async def _await_functions(self, execution: Execution, work: asyncio.Task[Outcome]) -> None:
         """Keeps a cancelled run while its functions run, if its end would let other work begin."""
-        if not execution.journal.begun and not work.done():  # an agent without steps is its only function
+        if not execution.journal.attempt_counts and not work.done():  # an agent without steps is its only function
             end = self._held_run.functions.begin()
             work.add_done_callback(lambda _: end())
         # The cluster sets `cancelWaits` if other work follows the run, such as a deferred child. It limits this wait.
@@ -441,7 +441,7 @@ class Hosting:
         # The run sleeps, or waits for a message or a child. The release tells the cluster when the run is ready again.
         if self._held_run.waits_for and self._execution:
             await self._writer.drain()
-            await self._execution.requests.release(self._held_run.waits_for)
+            await self._execution.wait_requests.release(self._held_run.waits_for)
             return {}
         if reason.code == "released" and self._execution:
             record = {"released": True} | ({"cutOff": True} if self._held_run.is_cut_off else {})

@@ -209,7 +209,9 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
     ]
     # Only an attachment from before the newest user message can have been rejected in an earlier run.
     if files and files[0].index < newest:
-        await _judge_earlier_runs(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
+        await _judge_earlier_runs(
+            execution.singleton(EarlierRecords), messages, newest, Verdicts(messages, files), model
+        )
     # Warn only until a run has succeeded with the placeholder. `successes` counts those runs.
     if any(file.rejection and file.rejection.successes == 0 for file in files):
         run_id = execution.held_run.run_id
@@ -219,7 +221,7 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
 
 async def read_ahead(execution: Execution, messages: list[JsonObject]) -> None:
     """Reads the last run before this one. Usually `read_rejected` then needs no request."""
-    earlier = execution.shared(EarlierRecords)
+    earlier = execution.singleton(EarlierRecords)
     if any(map(attachments_of, messages[:-1])) and (run_ids := await earlier.run_ids()):
         await earlier.cached(_calls_of, run_ids[-1])
 

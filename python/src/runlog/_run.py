@@ -139,7 +139,7 @@ class Run(Generic[RunInput]):
         For a TypedAgent, the input of a run that resumes an interrupt also has the fields of `first_input` that it
         lacks, except `messages`. The sender of the decision can replace them.
         """
-        with_typed_input, journal = self._execution.declared, self._execution.journal
+        with_typed_input, journal = self._execution.typed_agent, self._execution.journal
         if not with_typed_input or not journal.has_decisions:
             return self._with_own_unset(read_input(self._input, with_typed_input))
         if journal.first_input is None:
@@ -164,7 +164,7 @@ class Run(Generic[RunInput]):
         first = journal.first_input if journal.has_decisions else self._input
         if first is None:
             raise RunlogError("no_first_input", _WHY_UNKNOWN)
-        value = read_input(first, self._execution.declared)
+        value = read_input(first, self._execution.typed_agent)
         if not journal.has_decisions:
             return self._with_own_unset(value)
         return cast(RunInput, restore_input(value, first, journal.first_unset))
@@ -429,7 +429,7 @@ class Run(Generic[RunInput]):
     ) -> StepOptions:
         if isinstance(repeat, str):  # "false" would repeat the effect
             raise TypeError(f"repeat must be True or False, not {repeat!r}")
-        is_exact = self._execution.declared is not None
+        is_exact = self._execution.typed_agent is not None
         if repeat is True and call_id is None and retry is None and timeout is None:
             return _USUAL_OPTIONS[is_exact]
         backoff = Backoff.of(retry)
@@ -464,7 +464,7 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
         return fn
 
     async def with_input(run: Run[Any]) -> Any:
-        run._execution.declared = agent
+        run._execution.typed_agent = agent
         if not run._execution.journal.has_decisions:  # the first input can be gone, and the agent may not need it
             run.input = run._with_own_unset(read_input(run._input, agent))
         return await fn(run)

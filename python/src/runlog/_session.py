@@ -49,12 +49,12 @@ class Session:
         self.settings = settings
         self.nodes = Nodes(settings.urls, settings.access, settings.headers)
         self.levels = Levels(self.nodes)
-        self.asking = RunCreator(self.nodes, self.levels)
+        self.run_creator = RunCreator(self.nodes, self.levels)
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.test_clock = TestClockFollower(self.nodes)
         self.wakes = WakeVerifier()
         self.producer_epochs = itertools.count(1)
-        self.appending = KeyedLock()
+        self.append_locks = KeyedLock()
         self._of_thread = threading.local()
         self._pid = os.getpid()
         self._in_forks: dict[int, Session] = {}

@@ -70,10 +70,10 @@ class _Summaries:
     async def shorten(self, is_summarized: bool) -> None:
         """Repeats the summaries of earlier hosts, and writes those that are due."""
         execution, journal = self._execution, self._execution.journal
-        begun = {*journal.begun, *journal.finished}
+        begun = {*journal.attempt_counts, *journal.finished}
         # A new summary may only come before the agent's first step, and not in a run that resumes an interrupt.
         may_begin = not journal.has_decisions and all(name.startswith(SUMMARY_STEP) for name in begun)
-        execution.view["summarized"] = True
+        execution.branch_query["summarized"] = True
         for number in itertools.count(1):
             due = None
             if f"{SUMMARY_STEP}#{number}" not in begun:
@@ -111,6 +111,6 @@ class _Summaries:
 
     def _use_branch(self, branch: JsonObject) -> None:
         execution = self._execution
-        execution.view |= {"head": branch["runId"], "at": branch["offset"]}
+        execution.branch_query |= {"head": branch["runId"], "at": branch["offset"]}
         execution.branch = {"messages": branch["messages"]} if execution.held_run.is_retry else branch
-        execution.journal.earlier.add_results(branch["messages"])
+        execution.journal.earlier_steps.add_results(branch["messages"])

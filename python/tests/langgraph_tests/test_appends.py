@@ -85,7 +85,7 @@ async def test_no_node_begins_before_the_one_before_it_is_stored(stage: Stage) -
 
 def stored_channels(run: runlog.Run) -> list[str]:
     """Returns the channels of the writes that the log has confirmed since the newest checkpoint of each graph."""
-    state = run._execution.shared(StateStore).state
+    state = run._execution.singleton(StateStore).state
     newest = [(*graph, state.newest_checkpoint(*graph) or "") for graph in state.checkpoints]
     return [channel for checkpoint in newest for channel, _ in state.writes[checkpoint].values()]
 

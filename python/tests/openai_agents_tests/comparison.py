@@ -139,7 +139,7 @@ class World:
             if self._kills:
                 self._host = Host(functools.partial(self._dies_at, run.run_id))
                 RunProbe(self._host, run._execution, None)
-                run._execution.fatal.is_hurried = False  # the machine can be slow
+                run._execution.fatal.has_short_grace = False  # the machine can be slow
             options = feature.options(self)
             result = await invoke(run, assistant, start_with_last_agent=feature.start_with_last_agent, **options)
             await run.step("afterwards", lambda _: None)

@@ -48,7 +48,7 @@ class ChangeTracker:
         # can be in any of these states when it applies the tool's changes.
         self._running: dict[Attempt, list[Node]] = {}
         self._restored: dict[str, JsonObject] = {}  # the field `context` of each restored record, by step name
-        self.lasts = False
+        self.persists_across_runs = False
         """Whether later runs of the branch begin with the changes."""
         self.has_changed = False
 
@@ -63,7 +63,7 @@ class ChangeTracker:
             now = snapshot(self._context)
             if described := self._describe(attempt, olds, now):
                 stored = {"tool": tool, **described}
-                if self.lasts:
+                if self.persists_across_runs:
                     stored["lasts"] = True
                 attempt.record_fields["context"] = stored
                 self.has_changed = True
@@ -80,7 +80,7 @@ class ChangeTracker:
             raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
         self._restored[record.get("step", "")] = stored
         self.has_changed = True
-        if self.lasts:  # a later run applies this record, too
+        if self.persists_across_runs:  # a later run applies this record, too
             for states in self._running.values():
                 states.append(snapshot(self._context))
 
@@ -88,14 +88,14 @@ class ChangeTracker:
         """Returns the `changes` and `beside` of a tool's record, or `lost`. It is empty if nothing has changed."""
         others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
-            if not (changes := changes_between(olds, now, whole_lists=self.lasts)):
+            if not (changes := changes_between(olds, now, whole_lists=self.persists_across_runs)):
                 return {}
             if others:
                 # The change can build on what the other tools wrote before this tool began. No record has these writes
                 # yet, so compare with their older snapshots too.
                 all_olds = [state for states in (olds, *others.values()) for state in states]
                 distinct_olds = list(dict.fromkeys(all_olds))
-                changes = changes_between(distinct_olds, now, whole_lists=self.lasts)
+                changes = changes_between(distinct_olds, now, whole_lists=self.persists_across_runs)
             check_size(changes)
         except Unstorable as error:  # the tool has had its effect, so only a host that needs the change fails
             return {"lost": str(error)}

@@ -63,9 +63,9 @@ class LastingContexts:
                 if tracker.has_changed:
                     raise ValueError("a tool has changed this context. Give start_with_last_context to each invoke")
                 await self._perform(context)
-                tracker.lasts = True
+                tracker.persists_across_runs = True
             self._loaded.add(id(context))
-        return tracker.lasts
+        return tracker.persists_across_runs
 
     def _has_begun_without(self) -> bool:
         """Returns whether an earlier host has begun the run without the step. A deploy can turn the option on."""
@@ -149,7 +149,7 @@ class LastingContexts:
         run_ids: list[str] = execution.branch["runIds"]
         if held_run.first_run_id in run_ids:
             run_ids = run_ids[: run_ids.index(held_run.first_run_id)]
-        context_steps = [name for name in execution.journal.begun if _is_context_step(name)]
+        context_steps = [name for name in execution.journal.attempt_counts if _is_context_step(name)]
         if len(context_steps) > 1:
             return [*run_ids, held_run.run_id]
         return run_ids

@@ -54,13 +54,13 @@ class Journal:
     """The RUN_STARTED event."""
 
     # The steps.
-    scopes: defaultdict[str, list[TimedRecord]] = field(default_factory=lambda: defaultdict(list))
+    records_by_scope: defaultdict[str, list[TimedRecord]] = field(default_factory=lambda: defaultdict(list))
     """The records of the steps in each scope, by the prefix of their names."""
-    begun: Counter[str] = field(default_factory=Counter)
+    attempt_counts: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step."""
-    begins: dict[str, JsonObject] = field(default_factory=dict)
+    begin_records: dict[str, JsonObject] = field(default_factory=dict)
     """The newest `begin` record of each step."""
-    failures: Counter[str] = field(default_factory=Counter)
+    retry_counts: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step that have ended with a `retry` record."""
     retry_times: dict[str, int] = field(default_factory=dict)
     """When the next attempt is due, for each step that is between two attempts."""
@@ -70,16 +70,16 @@ class Journal:
     """The record of each step that the agent has cancelled."""
     has_graph: bool = False
     """Whether the run has records of LangGraph."""
-    earlier: EarlierSteps = field(default_factory=EarlierSteps)
+    earlier_steps: EarlierSteps = field(default_factory=EarlierSteps)
     """The steps of earlier runs, which this run continues."""
 
     # The messages and tool calls.
     withdrawals: dict[tuple[str, str], JsonObject] = field(default_factory=dict)
     """For each message and tool call that has no end event, the event that withdraws it. The key is (kind, id)."""
-    calls: dict[str, bool] = field(default_factory=dict)
+    has_result_by_call_id: dict[str, bool] = field(default_factory=dict)
     """For each tool call, whether it has a result."""
     retried_calls: set[str] = field(default_factory=set)
-    """The ids in `calls` that belong to retried runs."""
+    """The ids in `has_result_by_call_id` that belong to retried runs."""
     has_turns: bool = False
     """Whether the runlog node has numbered the optional outcomes (see `is_optional`) with a `turn`: their order."""
 
@@ -123,27 +123,27 @@ class Journal:
             if not (name := name_of(record)):
                 continue
             self.add_record(record, _RETRIED_RECORD_OFFSET)
-            # The agent need not call an optional step again, so it stays out of the replay order in `scopes`.
+            # The agent need not call an optional step again, so it stays out of the replay order in `records_by_scope`.
             if stored.get("optional"):
                 record["optional"] = True
-                self.begins.pop(name, None)
+                self.begin_records.pop(name, None)
                 self.has_turns |= "turn" in record
             else:
-                self.scopes[scope_of(name)].append(TimedRecord(record))
+                self.records_by_scope[scope_of(name)].append(TimedRecord(record))
 
         # The failed attempts of retried runs do not use up the retries of this run's steps.
-        self.failures.clear()
+        self.retry_counts.clear()
         self.retried_calls = {*read.retried_calls}
         self._first_starts = dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_starts
         for call_id in (*read.retried_calls, *read.retried_results):
-            self.calls.setdefault(call_id, call_id in read.retried_results)
+            self.has_result_by_call_id.setdefault(call_id, call_id in read.retried_results)
 
     def add_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
         """Records the tool calls that have started or have got their results."""
         for event in events:
             kind, call_id = event.get("type"), str(event.get("toolCallId"))
             if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
-                self.calls[call_id] = kind == "TOOL_CALL_RESULT"
+                self.has_result_by_call_id[call_id] = kind == "TOOL_CALL_RESULT"
             if kind == "TOOL_CALL_START":
                 self._first_starts.setdefault(call_id, offset)
 
@@ -152,23 +152,23 @@ class Journal:
 
         `offset` is None for a record that was not read from the log of this run.
 
-        For example, a step has the records `begin`, `retry` and `begin`. Then `begun` counts 2, `failures` counts 1,
-        and its last failed attempt is number 1. The second attempt has no end, so `is_cut_off` is true. A `step` record
-        would now put it into `finished`.
+        For example, a step has the records `begin`, `retry` and `begin`. Then `attempt_counts` counts 2, `retry_counts`
+        counts 1, and its last failed attempt is number 1. The second attempt has no end, so `is_cut_off` is true. A
+        `step` record would now put it into `finished`.
         """
         name = name_of(record)
         if "begin" in record:
-            self.begun[name] = self.begun.get(name, 0) + 1
-            self.begins[name] = record
+            self.attempt_counts[name] = self.attempt_counts.get(name, 0) + 1
+            self.begin_records[name] = record
             self.retry_times.pop(name, None)
             if offset is not None:
                 self._first_begins.setdefault(name, offset)
         elif "cancelled" in record:
             self.cancelled[name] = record
         elif "retry" in record:
-            self.failures[name] += 1
+            self.retry_counts[name] += 1
             self.retry_times[name] = record.get("until") or 0
-            self._last_failed_attempts[name] = self.begun[name]
+            self._last_failed_attempts[name] = self.attempt_counts[name]
             self._reset_inside(f"{name}/")
         elif name:
             self.finished[name] = record
@@ -187,14 +187,14 @@ class Journal:
 
     def is_cut_off(self, name: str) -> bool:
         """Returns whether the last attempt at an unfinished step has begun, and no record says how it has ended."""
-        return self.begun[name] > self._last_failed_attempts[name]
+        return self.attempt_counts[name] > self._last_failed_attempts[name]
 
     def has_ended(self, name: str, attempt: int) -> bool:
         """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
         record = self.finished.get(name) or self.cancelled.get(name)
-        attempts = self.begun[name]
+        attempts = self.attempt_counts[name]
         # If an earlier run has finished this tool, the outcome and the attempts of that run count.
-        for tool in self.earlier.tools:
+        for tool in self.earlier_steps.tools:
             if tool.name == name and tool.outcome:
                 record = tool.outcome
                 attempts = sum(one.get("begin") == name for one in tool.records)
@@ -207,12 +207,12 @@ class Journal:
         outcome is left to the caller. It returns None if this run has made the tool call itself, because a model can
         use the id of an earlier tool call again.
         """
-        if name in self.earlier.taken:
-            return self.earlier.taken[name]
+        if name in self.earlier_steps.continued_tools:
+            return self.earlier_steps.continued_tools[name]
         # This run has made the tool call itself if a TOOL_CALL_START precedes the step's first `begin`.
         start = self._first_starts.get(call_id)
         is_new_call = start is not None and (name not in self._first_begins or start < self._first_begins[name])
-        if is_new_call or not (tool := self.earlier.tool(call_id)):
+        if is_new_call or not (tool := self.earlier_steps.tool(call_id)):
             return None
         self.continue_tool(name, tool)
         return tool
@@ -224,7 +224,7 @@ class Journal:
         `tool:c1#2`. The journal then counts the earlier attempts for `tool:c1#2`, and has `tool:c1#2/pay#1` as
         finished.
         """
-        self.earlier.taken[name] = tool
+        self.earlier_steps.continued_tools[name] = tool
         inner: defaultdict[str, list[TimedRecord]] = defaultdict(list)
         finished_here = {*self.finished}
         for record in tool.records_under(name):
@@ -236,7 +236,7 @@ class Journal:
                     inner[scope_of(step)].append(TimedRecord(record))
         # In the replay order, the records of the earlier run come before those of this run.
         for prefix, records in inner.items():
-            self.scopes[prefix][:0] = records
+            self.records_by_scope[prefix][:0] = records
 
     def _reset_inside(self, prefix: str) -> None:
         """Resets the state of the steps below a scope prefix, for the next attempt of their outer step.
@@ -244,16 +244,16 @@ class Journal:
         That attempt has a new replay order. It reuses the values of inner steps, and repeats the steps that failed.
 
         For example, `outer#1/a#1` has returned, and `outer#1/b#1` has raised. After the reset of `outer#1/`, only `a#1`
-        is still in `finished`. Both keep their count in `begun`.
+        is still in `finished`. Both keep their count in `attempt_counts`.
         """
-        for scope in [scope for scope in self.scopes if scope.startswith(prefix)]:
-            del self.scopes[scope]
-        for name in [name for name in self.begun if name.startswith(prefix)]:
+        for scope in [scope for scope in self.records_by_scope if scope.startswith(prefix)]:
+            del self.records_by_scope[scope]
+        for name in [name for name in self.attempt_counts if name.startswith(prefix)]:
             if name in self._failed_here or _is_repeated_by_retry(self.finished.get(name, {})):
                 self.finished.pop(name, None)
                 self._failed_here.discard(name)
-                self._last_failed_attempts[name] = self.begun[name]
-            for by_step in (self.begins, self.cancelled, self.failures, self.retry_times):
+                self._last_failed_attempts[name] = self.attempt_counts[name]
+            for by_step in (self.begin_records, self.cancelled, self.retry_counts, self.retry_times):
                 by_step.pop(name, None)
 
 
@@ -301,9 +301,9 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     _index_records_of_other_runs(journal, held_run, read)
     _index_records_of_this_run(journal, held_run, read, events)
 
-    journal.has_graph = any(_is_of_graph(timed.record) for timed in journal.scopes[""])
+    journal.has_graph = any(_is_of_graph(timed.record) for timed in journal.records_by_scope[""])
     if journal.has_graph:
-        journal.scopes[""] = _without_graphs(journal.scopes[""])
+        journal.records_by_scope[""] = _without_graphs(journal.records_by_scope[""])
     return journal
 
 
@@ -329,7 +329,7 @@ def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: Step
     # Convert the deadlines in the records to this host's clock, in place.
     for stored in (*read.retried, *earlier_records):
         held_run.clock.convert(stored["event"])
-    journal.earlier = EarlierSteps(read.earlier)
+    journal.earlier_steps = EarlierSteps(read.earlier)
     journal.add_retried_runs(read)
 
 
@@ -355,7 +355,7 @@ def _index_records_of_this_run(journal: Journal, held_run: HeldRun, read: StepRe
         if "shown" in record:  # the key of events that were published outside steps
             journal.published_keys.add(str(record["shown"]))
         if name := journal.add_record(record, offset):
-            journal.scopes[scope_of(name)].append(TimedRecord(record, epoch, time))
+            journal.records_by_scope[scope_of(name)].append(TimedRecord(record, epoch, time))
 
         # An interrupted step is not progress. Otherwise a run that kills its host in each step would never fail.
         is_progress = "step" in record and not record.get("interrupted")

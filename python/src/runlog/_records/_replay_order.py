@@ -46,7 +46,7 @@ class FatalState:
         """The number of steps that the agent has called after the error."""
         self.waiting: set[asyncio.Future[None]] = set()
         """The futures of waiting steps. `fail` resolves them, so that these steps wake up and raise the error."""
-        self.is_hurried = False
+        self.has_short_grace = False
         """Whether a test or a check waits only briefly for a missing call."""
         self.on_divergence: Callable[[RunlogError], None] = lambda _: None
         """Gets the error `steps_diverged` before the agent does."""
@@ -77,9 +77,9 @@ class StepsByName:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
         self.replies = Replies()
-        self.changes: dict[str, bool] = {}
+        self.change_markers: dict[str, bool] = {}
         """The results of `Run.changed` in this scope, by step name."""
-        self.deciding = 0
+        self.undecided_races = 0
         """The number of races that are choosing their winner. Meanwhile, new results are delayed."""
         self.last_outcome = ""
         """The name of the step whose result or error the code has received last."""
@@ -87,19 +87,19 @@ class StepsByName:
         self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
-    def behind(self) -> bool:
+    def has_unreplayed_steps(self) -> bool:
         """Whether an earlier host has got further in this scope than this host has now."""
         return any(self._unused.values())
 
     @property
-    def owes_calls(self) -> bool:
+    def has_unrepeated_calls(self) -> bool:
         """Whether an earlier host has called or cancelled a step, and this host has not done so yet."""
         return bool(self._unused["call"] or self._unused["cancel"])
 
     @property
     def is_call_due(self) -> bool:
         """Whether the next entry to replay is a call or a cancel, and not a result."""
-        return self.owes_calls
+        return self.has_unrepeated_calls
 
     def call(self, name: str) -> JsonObject:
         """Records that the code calls a step, and returns extra fields for the step's first `begin` record.
@@ -248,7 +248,7 @@ class ReplayOrder(StepsByName):
 
     async def new_result(self, name: str) -> None:
         async with self._new_result_lock:
-            if self._open[name] != self._seen or self.deciding:  # the code may still be busy with another result
+            if self._open[name] != self._seen or self.undecided_races:  # the code may still be busy with another result
                 await let_code_run()
         del self._open[name]
         self._seen += 1
@@ -333,7 +333,7 @@ class ReplayOrder(StepsByName):
             # A step is blocked by a call or cancel that the code has not repeated. Allow as much time as the earlier
             # host needed, and a grace period.
             entry = self._entries[0]
-            if self._fatal.is_hurried and entry.kind == "call":
+            if self._fatal.has_short_grace and entry.kind == "call":
                 seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE
             else:
                 seconds = entry.seconds + GRACE

@@ -78,14 +78,14 @@ class EarlierSteps:
     def __init__(self, items: Sequence[JsonObject] = ()) -> None:
         steps = [EarlierStep(item) for item in items]
         self.tools = [step for step in steps if step.call_id is not None]
-        self.others = {step.name: step for step in steps if step.call_id is None}
+        self.function_steps = {step.name: step for step in steps if step.call_id is None}
         """The steps outside tools, by their names."""
-        self.taken: dict[str, EarlierStep] = {}
+        self.continued_tools: dict[str, EarlierStep] = {}
         """The tools that steps of this run continue, by the names of these steps."""
 
     def tool(self, call_id: str) -> EarlierStep | None:
         """Returns the earlier tool for a tool call, unless a step of this run continues that tool already."""
-        free = [step for step in self.tools if step not in self.taken.values()]
+        free = [step for step in self.tools if step not in self.continued_tools.values()]
         # Prefer a match with the transcript's id of the tool call. Fall back to its original id.
         by_id = (step for step in free if step.call_id == call_id)
         return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
@@ -96,12 +96,12 @@ class EarlierSteps:
         For example, the step `tool:c1#2` of this run continues `tool:c1#1` of the run `r1`. Then the origin of
         `tool:c1#2/pay#1` is `r1` with the name `tool:c1#1/pay#1`.
         """
-        for taken in sorted(self.taken, key=len, reverse=True):  # the innermost tool first
+        for taken in sorted(self.continued_tools, key=len, reverse=True):  # the innermost tool first
             # The step is that tool, or a step inside it.
             if f"{name}/".startswith(f"{taken}/"):
-                tool = self.taken[taken]
+                tool = self.continued_tools[taken]
                 return StepOrigin(tool.run_id, tool.name + name[len(taken) :])
-        return StepOrigin(self.others[name].run_id, name) if name in self.others else None
+        return StepOrigin(self.function_steps[name].run_id, name) if name in self.function_steps else None
 
     def add_results(self, messages: list[JsonObject]) -> None:
         """Inserts the tool results that a conversation lacks, each after its tool call."""

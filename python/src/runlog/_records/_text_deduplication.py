@@ -20,7 +20,7 @@ _LONG_TEXT = 16_000  # only a string with more characters is replaced
 _ROOM = 1 << 20  # the bytes for all events of an append except the largest
 
 
-def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
+def with_text_references(record: JsonObject, events: list[JsonObject]) -> JsonObject:
     """Returns the fields to overwrite in a record, so that it fits into one append with the events.
 
     The result is empty if the record fits as it is, because earlier versions of this package cannot read references.
@@ -36,7 +36,7 @@ def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
 
 
 def with_texts(value: Any, events: list[Any]) -> Any:
-    """Replaces the references in a stored value with their texts. This reverses `shared`."""
+    """Replaces the references in a stored value with their texts. This reverses `with_text_references`."""
     if isinstance(value, list):
         return [with_texts(item, events) for item in value]
     if not isinstance(value, dict):

@@ -1,7 +1,7 @@
 """Keeps user code from ending the host's process by accident, and from keeping that process alive.
 
-A host serves many runs. So `sys.exit()` in one tool must fail only that tool (`is_accident`, `contained`). And a task
-that ignores its cancel must not block the shutdown (`disown`, `keep`).
+A host serves many runs. So `sys.exit()` in one tool must fail only that tool (`is_accident`, `contain_exits`). And a
+task that ignores its cancel must not block the shutdown (`disown`, `keep`).
 """
 
 import asyncio
@@ -31,7 +31,7 @@ def is_accident(error: BaseException) -> bool:
     return all(isinstance(one, asyncio.CancelledError) or is_accident(one) for one in exceptions_in(error))
 
 
-async def contained(work: Awaitable[T]) -> T:
+async def contain_exits(work: Awaitable[T]) -> T:
     """Awaits user code, and wraps a failure that is not an Exception, such as SystemExit, in `Exited`."""
     try:
         return await work

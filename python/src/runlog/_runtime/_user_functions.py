@@ -1,8 +1,8 @@
 """Calls the user's step functions, which may block, hang or exit.
 
-`call` runs a function in a task or in a thread. `attached` and `detached` enclose that call for one attempt of a step:
-`attached` uses the caller's task, and `detached` a separate task, which a timeout can leave behind. The other public
-functions are small helpers for awaiting user code.
+`call` runs a function in a task or in a thread. `run_attached` and `run_detached` enclose that call for one attempt of
+a step: `run_attached` uses the caller's task, and `run_detached` a separate task, which a timeout can leave behind. The
+other public functions are small helpers for awaiting user code.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ from .._records._replay_order import let_code_run
 from .._step import Attempt, Step
 from ._agent_tasks import cancels
 from ._around_hook import hooked_in_task
-from ._exit_guard import contained
+from ._exit_guard import contain_exits
 from ._open_steps import OpenSteps
 from ._threads import context_of_caller, in_thread
 
@@ -48,14 +48,14 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
             value.close()  # the hook has raised at its entry
 
 
-async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
+async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
     held_run = attempt.writer.held_run
     held_run.raise_if_stopped()
     cancels_before = cancels()
     try:
         with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
-            return await contained(work())
+            return await contain_exits(work())
     except asyncio.CancelledError as error:
         # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
         if cancels_before is None or cancels_before != cancels() or held_run.has_stopped or attempt.is_cut_off:
@@ -63,16 +63,16 @@ async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
         raise _nobody_has_cancelled() from error
 
 
-async def detached(
+async def run_detached(
     open_steps: OpenSteps, held_run: HeldRun, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
 ) -> T:
-    """Like `attached`, but in a task of its own. So the attempt can end although its work does not.
+    """Like `run_attached`, but in a task of its own. So the attempt can end although its work does not.
 
     After `timeout`, it cuts the attempt off and raises the attempt's `timeout`. After a cancel, the work has a moment
     for its cleanup.
     """
     attempt.is_detached = True
-    task = asyncio.create_task(attached(attempt, work))
+    task = asyncio.create_task(run_attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
     with open_steps.running(attempt.name, attempt, task):
         cancel = await _wait_for_task(held_run, attempt, task, timeout)
@@ -98,12 +98,12 @@ async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T])
     return await asyncio.wrap_future(context_of_caller().run(asyncio.run_coroutine_threadsafe, work, loop))
 
 
-async def awaited(result: Any) -> Any:
+async def await_if_needed(result: Any) -> Any:
     """Returns the result of a function that may be async, and awaits it if necessary."""
     return await result if inspect.isawaitable(result) else result
 
 
-async def cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | None:
+async def catch_cancel(wait: Awaitable[object]) -> asyncio.CancelledError | None:
     """Returns the cancel that ends a wait, for a caller that must finish something first."""
     try:
         await wait
@@ -119,7 +119,7 @@ async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] 
     """
     task, cancel = asyncio.create_task(work), None
     while not task.done():
-        cancel = await cancel_during(asyncio.wait([task])) or cancel
+        cancel = await catch_cancel(asyncio.wait([task])) or cancel
         if cancel:
             hurry()
     if cancel:
@@ -151,7 +151,7 @@ async def _wait_for_task(
     timers = [] if timeout is None else [held_run.call_later(timeout, time_out)]
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
-        if error := await cancel_during(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
+        if error := await catch_cancel(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
             # The first cancel is passed on to the task, and starts its cleanup time. Later ones are only recorded.
             if not cancel:
                 attempt.is_cancelled = True

@@ -59,9 +59,9 @@ class Execution:
         # The conversation.
         self.branch = branch
         """The messages and the runs that lead up to this run."""
-        self.view: JsonObject = {"head": held_run.first_run_id}
+        self.branch_query: JsonObject = {"head": held_run.first_run_id}
         """The request parameters that select the messages of `branch` as a prompt."""
-        self.calls = journal.calls
+        self.has_result_by_call_id = journal.has_result_by_call_id
         """For each tool call of the run, whether it has a result."""
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
@@ -71,20 +71,20 @@ class Execution:
 
         # The end of the run.
         self.notes: list[JsonObject] = []
-        self.last_checks: list[Callable[[], None]] = []
+        self.final_checks: list[Callable[[], None]] = []
         """Callbacks that run when the agent has returned and its steps have ended. Each can call `fail`."""
         self.result_is_stored = bool(held_run.run.get("callerRunId"))
         """Whether the log gets the agent's return value. It does for a child run, whose caller needs the value."""
-        self.declared: AnyAgent | None = None
+        self.typed_agent: AnyAgent | None = None
         """The TypedAgent that declares the types of the run's input and result, if there is one."""
-        self._result_substitutes: list[tuple[object, Callable[[], Any]]] = []  # the arguments of `return_as`
+        self._result_substitutes: list[tuple[object, Callable[[], Any]]] = []  # the arguments of `substitute_result`
 
         # The integrations with frameworks.
         self.integrations: dict[object, Any] = {}
         """The state that each integration keeps for the whole run."""
-        self.owes_graph = journal.has_graph
+        self.has_unreplayed_graph = journal.has_graph
         """Whether the run has the records of a graph, and the agent has not reached their end yet."""
-        self.skips_graph = False
+        self.cannot_check_graph = False
         """Whether a check cannot compare that graph: a new step comes before it, or `invoke` does not run it."""
 
         # The steps.
@@ -92,23 +92,23 @@ class Execution:
         self.scopes = Scopes(held_run, writer, journal, self.fatal)
         self.scopes.agent.on_replayed = self._check_replay
         self.open_steps = OpenSteps(held_run)
-        # `provisional` has the streamed texts that must be withdrawn if the run fails. `gate` tracks the running work,
-        # so that a drain knows when it may release the run.
-        self.provisional = ProvisionalTexts(writer)
-        self.gate = DrainGate(held_run)
+        # `provisional_texts` has the streamed texts that must be withdrawn if the run fails. `drain_gate` tracks the
+        # running work, so that a drain knows when it may release the run.
+        self.provisional_texts = ProvisionalTexts(writer)
+        self.drain_gate = DrainGate(held_run)
         self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
         self._has_named_host = False
 
         # The waits and the races.
-        self.requests = WaitRequests(nodes, levels, held_run)
-        self.waits = Waits(self.requests, held_run, self.gate, replayed_steps=len(journal.begun))
+        self.wait_requests = WaitRequests(nodes, levels, held_run)
+        self.waits = Waits(self.wait_requests, held_run, self.drain_gate, replayed_steps=len(journal.attempt_counts))
         self.inbox_lock = asyncio.Lock()
-        self.racers: set[asyncio.Task[Any]] = set()
+        self.race_tasks: set[asyncio.Task[Any]] = set()
         """The tasks that races have started. They end with the run."""
-        self.callers: dict[str, tuple[asyncio.Future[Any], ...]] = {}
+        self.tasks_around_step: dict[str, tuple[asyncio.Future[Any], ...]] = {}
         """For each open step that has not lost a race: the race branches around it, and its own task."""
 
-    def shared(self, make: Callable[["Execution"], T]) -> T:
+    def singleton(self, make: Callable[["Execution"], T]) -> T:
         """Returns this run's single instance of a class, and creates it at the first call."""
         instance: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
         return instance
@@ -121,8 +121,10 @@ class Execution:
         """Returns the next attempt at a step. The caller stores its begin."""
         # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
         self.scopes.leave_to_framework(name)
-        self.journal.begun[name] += 1
-        attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
+        self.journal.attempt_counts[name] += 1
+        attempt = Attempt(
+            self.writer, name, self.origin_of(name), self.journal.attempt_counts[name], self.next_message_id()
+        )
         attempt.run_usage = self.journal.usage
         attempt.span = self.spans.of_attempt(name)
         attempt.outer = self.scopes.attempt()
@@ -131,7 +133,7 @@ class Execution:
 
     def origin_of(self, name: str) -> StepOrigin:
         """Returns the run and the name with which a step first began."""
-        return self.journal.earlier.origin_of(name) or StepOrigin(self.held_run.first_run_id, name)
+        return self.journal.earlier_steps.origin_of(name) or StepOrigin(self.held_run.first_run_id, name)
 
     def with_host(self, begin: JsonObject) -> JsonObject:
         """Adds the host's name to the first `begin` record that this host stores. Later ones stay as they are."""
@@ -148,8 +150,10 @@ class Execution:
         """
         if call_id:
             self.begun_calls.add(call_id)
-        # A tool call that is not in `calls` was made by another run, as an approved call is.
-        concerns_other_runs = self.journal.has_decisions or (call_id is not None and call_id not in self.calls)
+        # A tool call that is not in `has_result_by_call_id` was made by another run, as an approved call is.
+        concerns_other_runs = self.journal.has_decisions or (
+            call_id is not None and call_id not in self.has_result_by_call_id
+        )
         # Without a recently confirmed lease, another host may have the run. The append then checks the lease.
         if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
             self.writer.defer(step_record(self.with_host(record)))
@@ -160,7 +164,7 @@ class Execution:
         """Stores the instructions in a model request, after the `begin` of its step. Any thread may call this."""
         self.writer.defer(instructions_record(step, request, self.journal.instruction_digests))
 
-    async def retire(self, attempt: Attempt, time_left: float | None) -> None:
+    async def end_failed_attempt(self, attempt: Attempt, time_left: float | None) -> None:
         """Ends a failed attempt, and waits for its inner steps, because the next attempt reuses their names.
 
         After `time_left` seconds, it cancels the inner steps.
@@ -185,43 +189,43 @@ class Execution:
         if self.scopes.is_in_agent():
             return IN_AGENT
         framework, context = current_framework.get(), copy_context()
-        # `gate.steps` has all running work: the attempts of steps, and the parts of frameworks.
-        parts = [part for part in self.gate.steps if not isinstance(part, Attempt) and framework.encloses(part)]
+        # `drain_gate.steps` has all running work: the attempts of steps, and the parts of frameworks.
+        parts = [part for part in self.drain_gate.steps if not isinstance(part, Attempt) and framework.encloses(part)]
         return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
 
-    def return_as(self, result: object, value: Callable[[], Any]) -> None:
+    def substitute_result(self, result: object, value: Callable[[], Any]) -> None:
         """Registers a substitute for a result that is not JSON: if the agent returns `result`, `value()` is stored."""
         if self.result_is_stored:
             self._result_substitutes.append((result, value))
 
-    def for_caller(self, result: object) -> Any:
+    def result_for_caller(self, result: object) -> Any:
         """Returns what the caller of this run gets for the result of its agent."""
         return next((value() for original, value in self._result_substitutes if original is result), result)
 
-    async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
+    async def wait_until_step_may_begin(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns when a new step may begin. In a check it never returns, because a check runs no steps.
 
         During a drain, only a step inside a running step may begin. Any other step is left to the next host, unless
         `cut_off` (by default that of the current framework) returns False.
         """
         if self.held_run.is_read_only:
-            self.skips_graph = True
+            self.cannot_check_graph = True
             await asyncio.wait([self.held_run.stopped])
             raise asyncio.CancelledError
         # The run may have given up its concurrency slots for its children. Wait until it has them again.
-        await self.waits.counted.wait()
-        if not self.held_run.draining or self.gate.steps.intersection(self.scopes.enclosing()):
+        await self.waits.has_slots.wait()
+        if not self.held_run.draining or self.drain_gate.steps.intersection(self.scopes.enclosing()):
             return
         give_up = cut_off or current_framework.get().cut_off
         if give_up():
             # This never returns normally. It waits until the host has released the run.
-            await self.gate.hold_back()
+            await self.drain_gate.hold_back()
 
-    async def end_check(self) -> None:
+    async def stop_if_check_is_done(self) -> None:
         """In a check, stops the agent before it continues a graph, unless the records of further steps follow."""
-        # `behind` says that the agent's scope has records that this host has not replayed yet.
-        if self.held_run.is_read_only and not self.scopes.agent.behind:
-            await self.admit()
+        # `has_unreplayed_steps` says that the agent's scope has records that this host has not replayed yet.
+        if self.held_run.is_read_only and not self.scopes.agent.has_unreplayed_steps:
+            await self.wait_until_step_may_begin()
 
     async def read_branch_runs(self) -> None:
         """Adds the fields about runs to `branch`. The response to a claim can lack them."""
@@ -251,11 +255,11 @@ class Execution:
                 self.journal.add_events(events)
             raise
         self.journal.add_events(events)
-        self.provisional.forget_withdrawn(events)
+        self.provisional_texts.forget_withdrawn(events)
 
     async def store_failure(self, events: list[JsonObject], record: JsonObject, call_id: str | None) -> None:
         """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
-        if call_id and not self.calls.get(call_id):
+        if call_id and not self.has_result_by_call_id.get(call_id):
             mark = "failed" if "error" in record else "interrupted"
             events = [*events, result_event(call_id, failed_result(record), {mark: True})]
         await self.commit(events, record)
@@ -272,9 +276,9 @@ class Execution:
         # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
         # again. So the old results of a graph's tools are published only in `finish`.
         await self._publish_results(
-            [tool for tool in self.journal.earlier.tools if not (has_decisions and tool.is_of_graph)]
+            [tool for tool in self.journal.earlier_steps.tools if not (has_decisions and tool.is_of_graph)]
         )
-        self.journal.earlier.add_results(self.branch["messages"])
+        self.journal.earlier_steps.add_results(self.branch["messages"])
 
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
@@ -293,20 +297,24 @@ class Execution:
                 await self.scopes.agent.caught_up()
         await self.open_steps.finish()
         if returned:
-            for check in self.last_checks:
+            for check in self.final_checks:
                 check()
 
         # Warn of mistakes in the interrupts, and publish the remaining tool results of earlier runs.
-        check_interrupts(self.notes, self.calls, self.branch["messages"])
-        await self._publish_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
+        check_interrupts(self.notes, self.has_result_by_call_id, self.branch["messages"])
+        await self._publish_results(
+            [tool for tool in self.journal.earlier_steps.tools if tool.original_id not in self.has_result_by_call_id]
+        )
 
     async def _publish_results(self, tools: Sequence[EarlierStep]) -> None:
         """Appends the result of each earlier tool that has one, unless this run knows its tool call already."""
         for tool in tools:
-            if tool.result and tool.result["toolCallId"] not in self.calls:
+            if tool.result and tool.result["toolCallId"] not in self.has_result_by_call_id:
                 await self.commit([tool.result])
 
     def _check_replay(self) -> None:
         """Warns if the replay was slow."""
         if not self.held_run.is_read_only and not self.held_run.probe.is_test:
-            check_replay(self.held_run.run_id, len(self.journal.begun), time.monotonic() - self.journal.first_read_at)
+            check_replay(
+                self.held_run.run_id, len(self.journal.attempt_counts), time.monotonic() - self.journal.first_read_at
+            )

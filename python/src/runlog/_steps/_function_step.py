@@ -21,9 +21,9 @@ from .._errors import RunlogError
 from .._events import result_event, to_text
 from .._records._failures import attempt_fields, error_fields, timeout_fields, unstored_fields
 from .._records._replay_order import ReplayOrder, let_code_run
-from .._records._text_deduplication import shared
+from .._records._text_deduplication import with_text_references
 from .._retry import Backoff
-from .._runtime._user_functions import attached, call, detached
+from .._runtime._user_functions import call, run_attached, run_detached
 from .._step import Attempt, Step
 from .._values._step_results import ResultCodec
 from ._execution import Execution
@@ -67,15 +67,15 @@ async def changed(execution: Execution, escaped: str) -> bool:
     order = scopes.order()
     # If the history expects another call now, let parallel tasks make it first. Do not wait for a later call, because
     # other results could then overtake this one.
-    if name not in order.changes and order.is_call_due and not scopes.is_recorded(name):
+    if name not in order.change_markers and order.is_call_due and not scopes.is_recorded(name):
         await let_code_run()
-    if name not in order.changes:
+    if name not in order.change_markers:
         # Take the new path if no recorded call is left to repeat, or if an earlier host has taken it. A step records
         # that decision for later hosts.
-        order.changes[name] = not order.owes_calls or scopes.is_recorded(name)
-        if order.changes[name]:
+        order.change_markers[name] = not order.has_unrepeated_calls or scopes.is_recorded(name)
+        if order.change_markers[name]:
             await perform(execution, name, _true)
-    return order.changes[name]
+    return order.change_markers[name]
 
 
 class _FunctionStep(StepCall):
@@ -98,11 +98,11 @@ class _FunctionStep(StepCall):
             if (until := execution.journal.retry_times.pop(self.name, None)) is not None:
                 await execution.waits.wait(Wait(self.name, execution.surroundings(), until, is_retry=True))
             # `admit` waits until a new step may begin. A host that shuts down leaves the attempt to the next host.
-            await execution.admit()
+            await execution.wait_until_step_may_begin()
             attempt = execution.new_attempt(self.name)
             attempt.repeat = self._repeat
             # A host that shuts down keeps the run while this block runs.
-            with execution.gate.running(attempt):
+            with execution.drain_gate.running(attempt):
                 record, raised = await self._attempt(attempt, begin)
             if "retry" not in record:
                 return await self._hand_over(record, raised)
@@ -149,8 +149,8 @@ class _FunctionStep(StepCall):
         """Calls the user's function, and returns its value when the steps inside it have been replayed."""
         execution, call_id, options = self.execution, self._call_id, self._options
         execution.fatal.check()
-        # `execution.calls` says for each tool call whether it has a result.
-        if call_id and execution.calls.get(call_id):
+        # `execution.has_result_by_call_id` says for each tool call whether it has a result.
+        if call_id and execution.has_result_by_call_id.get(call_id):
             # The tool call has a result, and the log would reject a second one. So fail before the tool has its effect,
             # unless that result is only a placeholder that was published for a model request.
             has_placeholder = f"result {call_id}" in execution.journal.published_keys and self.name.endswith("#1")
@@ -165,9 +165,9 @@ class _FunctionStep(StepCall):
         # Only a function in a separate task can be left behind after a timeout or a cancel.
         try:
             if options.timeout or options.may_be_left or (attempt.outer and attempt.outer.is_detached):
-                value = await detached(execution.open_steps, execution.held_run, attempt, work, options.timeout)
+                value = await run_detached(execution.open_steps, execution.held_run, attempt, work, options.timeout)
             else:
-                value = await attached(attempt, work)
+                value = await run_attached(attempt, work)
         except Exception:
             if execution.held_run.has_stopped:  # the function has turned its cancel into another exception
                 raise asyncio.CancelledError from None
@@ -193,7 +193,7 @@ class _FunctionStep(StepCall):
         # There is no further attempt if the run must fail anyway, or if this attempt has raised an interrupt.
         if self.execution.fatal.error or any("interrupt" in note for note in attempt.notes):
             return False
-        return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
+        return self._options.backoff.allows(self.execution.journal.retry_counts[self.name] + 1, error)
 
     async def _store_value(self, attempt: Attempt, value: Any) -> JsonObject:
         """Stores the function's value. For a tool, the value goes into a TOOL_CALL_RESULT instead of the record."""
@@ -216,7 +216,7 @@ class _FunctionStep(StepCall):
             record["shape"] = shape
 
         # The stored record of a model call may refer to long texts in its events. This host keeps the full record.
-        stored = (record | shared(record, events)) if attempt.is_model_call else record
+        stored = (record | with_text_references(record, events)) if attempt.is_model_call else record
         return await self._await_append(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, fields: JsonObject) -> JsonObject:
@@ -231,11 +231,13 @@ class _FunctionStep(StepCall):
         try:
             timeout = self._options.timeout
             # The inner steps of the attempt get the rest of its timeout to end.
-            await execution.retire(attempt, None if timeout is None else timeout - measures["tookMs"] / 1000)
+            await execution.end_failed_attempt(
+                attempt, None if timeout is None else timeout - measures["tookMs"] / 1000
+            )
         except BaseException:
             attempt.abandon()
             raise
-        until = clock.after(self._options.backoff.pause(execution.journal.failures[self.name] + 1, error))
+        until = clock.after(self._options.backoff.pause(execution.journal.retry_counts[self.name] + 1, error))
         record = {"retry": self.name, **clock.wait_fields(until), **attempt_fields(error), **measures}
         await self._await_append(attempt, record, execution.commit(attempt.failure_events(), record))
         execution.journal.add_record(record)

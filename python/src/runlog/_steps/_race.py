@@ -12,7 +12,7 @@ Terms:
   results of steps to the code one at a time, in the order of the log.
 - `inboxes` (`_race_inboxes.py`) tracks the inbox steps of that scope. Each open one has a "listener". The listener's
   `owners` are the branches in which the step runs, at any depth, so a race can tell which inboxes belong to a loser.
-- `cancel_during(wait)` awaits `wait`. If this task is cancelled meanwhile, it returns the CancelledError instead of
+- `catch_cancel(wait)` awaits `wait`. If this task is cancelled meanwhile, it returns the CancelledError instead of
   raising it, and otherwise None. The race needs that to deliver taken messages before it gives in to the cancel.
 """
 
@@ -25,7 +25,7 @@ from .._records._replay_order import ReplayOrder
 from .._records._scope_history import scope_of
 from .._runtime._agent_tasks import cancel_again, this_task
 from .._runtime._lost_race_detection import unwatch
-from .._runtime._user_functions import cancel_during
+from .._runtime._user_functions import catch_cancel
 from ._execution import Execution
 from ._race_inboxes import Listener, Racer, racers_around
 from ._scope import Scopes
@@ -53,7 +53,7 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         inboxes.dismiss({*started_here, *dismissed_before} - {stored_winner})
 
     # Wait for the first branch. If the race is cancelled meanwhile, `cancel` keeps that error for later.
-    cancel = await cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
+    cancel = await catch_cancel(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
     if execution.held_run.has_stopped:  # the host cancels the branches
         raise cancel or asyncio.CancelledError
 
@@ -106,13 +106,13 @@ def _store_losses(execution: Execution, losers: set[Racer], started_here: list[R
     """
     order = execution.scopes.order()
     # `last_outcome` is the step whose result the code has got last, which has decided the race. While the order is
-    # `behind`, this host only replays what an earlier host has done, so it stores nothing.
-    if not order.last_outcome or order.behind:
+    # `has_unreplayed_steps`, this host only replays what an earlier host has done, so it stores nothing.
+    if not order.last_outcome or order.has_unreplayed_steps:
         return
     # `callers` has, for each open step, the branches and tasks in which it runs.
-    for step, callers in [*execution.callers.items()]:
+    for step, callers in [*execution.tasks_around_step.items()]:
         if scope_of(step) == scope_of(order.last_outcome) and (lost := losers.intersection(callers)):
-            del execution.callers[step]
+            del execution.tasks_around_step[step]
             awaitable = {"awaitable": True} if lost.isdisjoint(started_here) else {}
             execution.writer.stream(step_record({"lost": step, "to": order.last_outcome, **awaitable}))
 
@@ -126,8 +126,8 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
         return await branch
 
     racer = asyncio.create_task(run(this_task()))
-    execution.racers.add(racer)
-    racer.add_done_callback(execution.racers.remove)
+    execution.race_tasks.add(racer)
+    racer.add_done_callback(execution.race_tasks.remove)
     racer.add_done_callback(_has_returned)  # nobody else retrieves the exception of a loser
     return racer
 
@@ -139,17 +139,17 @@ async def _deliver(scopes: Scopes, listeners: list[Listener], unfinished: list[R
     """
     inboxes, order = scopes.inboxes(), scopes.order()
     cancel = None
-    # While `deciding` is above 0, the order delays each new result of the scope by some iterations of the event loop.
-    # So the branch with the messages returns before another result can overtake it.
-    order.deciding += 1
+    # While `undecided_races` is above 0, the order delays each new result of the scope by some iterations of the event
+    # loop. So the branch with the messages returns before another result can overtake it.
+    order.undecided_races += 1
     # `ended` is set when the listener's inbox step has returned or raised.
     for listener in listeners:
         while not listener.ended.is_set():
-            cancel = await cancel_during(listener.ended.wait()) or cancel
+            cancel = await catch_cancel(listener.ended.wait()) or cancel
     for _ in range(_TURNS):
         if any(racer in inboxes.with_messages and not racer.done() for racer in unfinished):
-            cancel = await cancel_during(asyncio.sleep(0)) or cancel
-    order.deciding -= 1
+            cancel = await catch_cancel(asyncio.sleep(0)) or cancel
+    order.undecided_races -= 1
     return cancel
 
 

@@ -103,8 +103,8 @@ class Scopes:
 
     def is_next(self, escaped: str) -> bool:
         """Returns whether the caller can call a step without diverging: it is recorded, or the replay is over."""
-        # An order is `behind` while it has records of earlier hosts that this host has not replayed.
-        return not self.order().behind or self.is_recorded(escaped)
+        # An order is `has_unreplayed_steps` while it has records of earlier hosts that this host has not replayed.
+        return not self.order().has_unreplayed_steps or self.is_recorded(escaped)
 
     def is_recorded(self, escaped: str) -> bool:
         """Returns whether an earlier host has called the next step with a name in the caller's scope."""
@@ -119,7 +119,7 @@ class Scopes:
         # Inside a framework, steps are matched with their records only by name.
         prefix = self._prefix()
         if prefix not in self._unordered_scopes:
-            self._unordered_scopes[prefix] = StepsByName(entries_of(self._journal.scopes.get(prefix, ())))
+            self._unordered_scopes[prefix] = StepsByName(entries_of(self._journal.records_by_scope.get(prefix, ())))
         return self._unordered_scopes[prefix]
 
     def is_replaying(self) -> bool:
@@ -128,11 +128,11 @@ class Scopes:
             return True
         outer = self.attempt()
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
-            return order.behind
+            return order.has_unreplayed_steps
         if not (prefix := self._prefix()):  # a graph continues at its checkpoint, and replays nothing
             return False
         by_name = self._unordered_scopes.get(prefix)
-        return by_name.behind if by_name else bool(self._journal.scopes.get(prefix))
+        return by_name.has_unreplayed_steps if by_name else bool(self._journal.records_by_scope.get(prefix))
 
     def inboxes(self) -> Inboxes:
         """Returns the inboxes of the caller's scope."""
@@ -140,7 +140,7 @@ class Scopes:
 
     def new_order(self, prefix: str) -> ReplayOrder:
         """Returns the order for a scope that this host enters."""
-        records = self._journal.scopes.get(prefix, ())
+        records = self._journal.records_by_scope.get(prefix, ())
         return ReplayOrder(entries_of(records), Replies(prefix, records), self._fatal, self._warn_of_order)
 
     def leave_to_framework(self, name: str) -> None:

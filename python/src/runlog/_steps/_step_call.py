@@ -79,7 +79,7 @@ class StepCall(ABC):
         running = open_steps.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
         # `racers_around` has the branches of `Run.race` in which the caller runs. So a race can find its losers' steps.
-        execution.callers[self.name] = (*racers_around.get(), this_task())
+        execution.tasks_around_step[self.name] = (*racers_around.get(), this_task())
         try:
             # The probe lets a crash test end this host at the step.
             with execution.held_run.probe.step(
@@ -89,7 +89,7 @@ class StepCall(ABC):
         except Abandoned:
             pass
         finally:
-            execution.callers.pop(self.name, None)
+            execution.tasks_around_step.pop(self.name, None)
             execution.waits.end_step(self.name, of_agent=not self._outer)
             open_steps.end(running)
         # Only an abandoned wait gets here: the agent or the outer step has returned without awaiting it.
@@ -113,7 +113,7 @@ class StepCall(ABC):
         begin = self._register_call()
         stored = journal.finished.get(self.name)
         await self.order.stored_result(self.name, finished=stored is not None)
-        if not stored and journal.has_turns and journal.begun[self.name]:
+        if not stored and journal.has_turns and journal.attempt_counts[self.name]:
             # Let all optional results go first. The code may react to one by cancelling this step, as it did before.
             await self.order.optional_result(math.inf)
         self.execution.fatal.check()
@@ -157,7 +157,7 @@ class StepCall(ABC):
         """Returns whether an attempt without a known outcome has begun, in this run or in an earlier run."""
         journal = self.execution.journal
         # An earlier run's step without an outcome was cut off, unless a `retry` record says how the attempt has ended.
-        return journal.is_cut_off(self.name) or (earlier is not None and not journal.failures[self.name])
+        return journal.is_cut_off(self.name) or (earlier is not None and not journal.retry_counts[self.name])
 
     def _is_cut_off(self) -> bool:
         """Returns whether the outer step was cut off. Its inner steps then store nothing more."""
@@ -169,7 +169,7 @@ class StepCall(ABC):
         if self._call_id is not None:
             return journal.continue_earlier_tool(self._call_id, self.name)
         # A step that may repeat simply runs again. `others` has the earlier steps that are not tools.
-        return None if self._repeat else journal.earlier.others.get(self.name)
+        return None if self._repeat else journal.earlier_steps.function_steps.get(self.name)
 
     def _register_call(self) -> JsonObject:
         """Adds the call to the replay order, and returns the `begin` record that a first attempt would store."""

@@ -60,9 +60,9 @@ class Waits:
         self._last_result = -math.inf
         self._last_progress = time.monotonic()  # when a step has last ended
         self._agent_ended = self._agent_returned = False
-        self.counted = asyncio.Event()
+        self.has_slots = asyncio.Event()
         """Is set while the run has its slots in `concurrency` and `limit`. Only then may a step begin."""
-        self.counted.set()
+        self.has_slots.set()
         self._task: asyncio.Task[None] | None = None
         gate.on_change = self._on_gate_change
         held_run.clock.on_skip = self._changed.set
@@ -320,8 +320,8 @@ class Waits:
 
     async def _give_up_slots(self) -> None:
         """Gives up the run's slots, on this host and in the cluster's limit, so that its children can have them."""
-        if self.counted.is_set():
-            self.counted.clear()
+        if self.has_slots.is_set():
+            self.has_slots.clear()
             if self._held_run.slots:
                 self._held_run.slots.give_up(self._held_run)
             if self._held_run.has_limit:
@@ -332,10 +332,10 @@ class Waits:
 
         A run with a slot in the limit can wait for a slot of the host. So the other order could deadlock two runs.
         """
-        if not self.counted.is_set():
+        if not self.has_slots.is_set():
             if self._held_run.has_limit:
                 await self._requests.take_limit_slot()
             if self._held_run.slots:
                 self._held_run.slots.request(self._held_run, first=True)
                 await self._held_run.slots.granted(self._held_run)
-            self.counted.set()
+            self.has_slots.set()

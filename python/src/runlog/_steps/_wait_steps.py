@@ -58,11 +58,11 @@ class _WaitStep(StepCall):
     async def _produce(self, begin: JsonObject) -> Any:
         execution = self.execution
         # `admit` waits until a new step may begin. A host that shuts down leaves the step to the next host.
-        await execution.admit()
+        await execution.wait_until_step_may_begin()
         # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
         execution.scopes.leave_to_framework(self.name)
         # If an earlier host has begun the wait, keep its deadline. Otherwise store the `begin` with a new one.
-        if stored := execution.journal.begins.get(self.name):
+        if stored := execution.journal.begin_records.get(self.name):
             self._until = stored.get("until", self._until)
         else:
             if self._until is not None:
@@ -112,15 +112,15 @@ class CallStep(_WaitStep):
 
         # A deferred child is only created. `require` checks that the cluster is new enough for a feature.
         if "defer" in call:
-            await execution.requests.require(LEVEL_10_ENDINGS, "a deferred child")
-            [state] = await execution.requests.create_children([call])
+            await execution.wait_requests.require(LEVEL_10_ENDINGS, "a deferred child")
+            [state] = await execution.wait_requests.create_children([call])
             return await self._store_outcome(state | {"value": None})
 
         # Any other child is created by the wait, which lasts until the child has ended.
         if "metadata" in call:
-            await execution.requests.require(LEVEL_11_JOBS, "the metadata of a call")
+            await execution.wait_requests.require(LEVEL_11_JOBS, "the metadata of a call")
         if "timeoutMs" in call:
-            await execution.requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
+            await execution.wait_requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
         wait = Wait(self.name, self._around, call=call)
         await execution.waits.wait(wait)
         return await self._store_outcome(wait.ending)
@@ -179,7 +179,7 @@ class _InboxStep(_WaitStep):
         rejected = None  # the content of the inbox at the last rejected append
         while True:
             # Decide what to take. `inputs` is the step's result, and `events` are the serialized events to append.
-            inbox = await execution.requests.read_inbox()
+            inbox = await execution.wait_requests.read_inbox()
             if inbox["inputs"]:
                 await self._yield_to_results()
             if inbox["inputs"] and self._has_lost():

@@ -164,7 +164,7 @@ class Saver(BaseCheckpointSaver[int]):
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         if not self._live_events:
             # A determinism check replays the agent, and must stop before any node runs. `invoke` does this itself.
-            await self.store.execution.end_check()
+            await self.store.execution.stop_if_check_is_done()
         thread, namespace = _thread_and_namespace(config)
         self.opened.add(namespace)
         if self.contexts:

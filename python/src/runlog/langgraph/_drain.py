@@ -1,7 +1,7 @@
 """Lets a drain, the graceful stop of a host, end a graph at a point where a new host loses no work.
 
-A drain waits for everything that has begun in `execution.gate`. This module registers each running node there, and
-holds new nodes back. To *cut off* a node means to stop waiting for it, so that a new host runs it again.
+A drain waits for everything that has begun in `execution.drain_gate`. This module registers each running node there,
+and holds new nodes back. To *cut off* a node means to stop waiting for it, so that a new host runs it again.
 
 A *namespace* is LangGraph's path of a node, such as `outer:TASK_ID|inner:TASK_ID`. Here the node `outer` is *around*
 it.
@@ -49,10 +49,10 @@ class DrainHandler(BaseCallbackHandler):
         if not is_task and graph not in self._stored_graphs:
             return
         # During a drain, `admit` holds the node back if the nodes around its graph can be cut off.
-        await self._execution.admit(lambda: self.cut_off(graph))
+        await self._execution.wait_until_step_may_begin(lambda: self.cut_off(graph))
         self._must_finish[namespace] = False
         self._namespaces[run_id] = namespace
-        self._execution.gate.begin(namespace)
+        self._execution.drain_gate.begin(namespace)
         self._execution.held_run.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
@@ -80,7 +80,7 @@ class DrainHandler(BaseCallbackHandler):
         if not self.can_cut_off(namespace):
             return False
         for node in self._nodes_around(namespace):
-            self._execution.gate.end(node)
+            self._execution.drain_gate.end(node)
         return True
 
     def can_cut_off(self, namespace: str) -> bool:
@@ -104,7 +104,7 @@ class DrainHandler(BaseCallbackHandler):
 
     def _end(self, namespace: str) -> None:
         self._must_finish.pop(namespace, None)
-        self._execution.gate.end(namespace)
+        self._execution.drain_gate.end(namespace)
 
     def _nodes_around(self, namespace: str) -> list[str]:
         """Returns the running nodes around a namespace.

@@ -44,7 +44,7 @@ from .._records._failures import (
 from .._runtime._agent_tasks import this_task
 from .._runtime._around_hook import hooked_in_task
 from .._runtime._determinism_warnings import check_pause
-from .._runtime._user_functions import detached
+from .._runtime._user_functions import run_detached
 from .._step import Attempt
 from .._steps._scope import Framework, current_framework, escape
 from ._callback_handler_group import handlers_in
@@ -285,7 +285,7 @@ class ToolCalls(BaseCallbackHandler):
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
             # Warn if the node has called a step before its interrupt, because that step will run again.
-            check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
+            check_pause(f"{escape(namespace)}#1", self._execution.journal.attempt_counts)
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
         """Raises if an inner agent runs a tool of `no_repeat` without `durable_tools`.
@@ -381,11 +381,11 @@ class ToolCalls(BaseCallbackHandler):
             return result
 
         # Begin a new attempt. A draining host stops the node here, but lets a tool finish once it has begun.
-        await self._execution.admit(lambda: self._drain.cut_off(call.namespace))
+        await self._execution.wait_until_step_may_begin(lambda: self._drain.cut_off(call.namespace))
         self._drain.let_finish(call.namespace)
         self._earlier.continue_as(name, call.id)
         attempt = self._execution.new_attempt(name)
-        gate, probe = self._execution.gate, self._execution.held_run.probe
+        gate, probe = self._execution.drain_gate, self._execution.held_run.probe
         with gate.running(attempt), probe.step(name, repeat=call.repeat, ordered=False):
             await self._begin(name, call)
             return await self._attempt(attempt, call)
@@ -480,7 +480,7 @@ class ToolCalls(BaseCallbackHandler):
         try:
             self._unfinished[call.key] = call, attempt
             work = functools.partial(hooked_in_task, held_run, attempt, call.run)
-            result = await detached(open_steps, held_run, attempt, work, self._timeout)
+            result = await run_detached(open_steps, held_run, attempt, work, self._timeout)
         except BaseException as error:
             if isinstance(error, Exception):  # after a cancel, the call stays unfinished
                 del self._unfinished[call.key]
@@ -500,7 +500,7 @@ class ToolCalls(BaseCallbackHandler):
         self, attempt: Attempt, call: _Call, error: GraphInterrupt, number: int, resume_values: list[Any]
     ) -> None:
         """Stores that a tool has paused, with the resume values that it has used. `number` comes from `renumber`."""
-        check_pause(attempt.name, self._execution.journal.begun)  # warns of steps that will run again
+        check_pause(attempt.name, self._execution.journal.attempt_counts)  # warns of steps that will run again
         interrupts = [interrupt_of_call(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]]
         ids = [interrupt.id for interrupt in interrupts]
         await self._store.commit([["tool_pause", call.key, self._saver.dump(resume_values)], ["ask", ids]])

@@ -77,7 +77,7 @@ async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
     """
     # The user's code runs the graph itself, so a determinism check cannot see when the graph has reached the end of its
     # records. This flag tells the check not to wait for that.
-    run._execution.skips_graph = True
+    run._execution.cannot_check_graph = True
     return Saver(await _store_of(run))
 
 
@@ -125,7 +125,7 @@ async def invoke(
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
     # `view` has the parameters with which the run has read its messages. The option `summarize` adds "summarized".
-    if run._execution.view.get("summarized"):
+    if run._execution.branch_query.get("summarized"):
         raise TypeError("a graph keeps its own messages, so summarize cannot shorten them. Use SummarizationMiddleware")
 
     # Check the options and the graph.
@@ -161,7 +161,7 @@ async def invoke(
     finally:
         store.invoking = False
     # The state has LangChain's objects. If the agent returns it, the run stores this JSON form as its result.
-    run._execution.return_as(state, lambda: result_for_caller(state))
+    run._execution.substitute_result(state, lambda: result_for_caller(state))
     return state
 
 
@@ -198,7 +198,7 @@ def _coerced(context: Any, schema: Any) -> Any:
 
 
 async def _store_of(run: Run[Any]) -> StateStore:
-    store = run._execution.shared(StateStore)
+    store = run._execution.singleton(StateStore)
     await store.load()
     return store
 
@@ -232,7 +232,7 @@ class _Invocation:
     _streams_custom: bool
 
     def __post_init__(self) -> None:
-        store = self._store = self._run._execution.shared(StateStore)
+        store = self._store = self._run._execution.singleton(StateStore)
         graph, name = self._graph, self._name
         self._execution = store.execution
         held_run = store.execution.held_run
@@ -312,11 +312,11 @@ class _Invocation:
             # Load the model texts that an earlier host has streamed to readers, but that no graph node has saved.
             await self._unsaved_replies.take_over()
         start = await self._choose_start(host_input, reopened, has_begun=self._name in invocations)
-        # A determinism check has now reached the end of the graph's records. `owes_graph` was true as long as the
-        # agent had not come this far. `end_check` then stops the agent, unless the records of further steps follow.
-        # Outside a check, it does nothing.
-        self._execution.owes_graph = False
-        await self._execution.end_check()
+        # A determinism check has now reached the end of the graph's records. `has_unreplayed_graph` was true as long as
+        # the agent had not come this far. `stop_if_check_is_done` then stops the agent, unless the records of further
+        # steps follow. Outside a check, it does nothing.
+        self._execution.has_unreplayed_graph = False
+        await self._execution.stop_if_check_is_done()
         await self._record_begin(start.new_message_ids, is_resuming=reopened is not None)
         await self._run_turns(start, reopened, host_input, context)
         return await self._finish()
@@ -560,7 +560,7 @@ class _Invocation:
             # Readers lack the call if its reply was never published, such as that of a model with the tag `nostream`.
             # They must not get a result without its call.
             is_published = any(is_call(one["id"], call_id) for one in published_calls)
-            has_result_in_this_run = self._execution.calls.get(call_id)
+            has_result_in_this_run = self._execution.has_result_by_call_id.get(call_id)
             if is_published and not has_result_in_this_run:
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:

@@ -274,7 +274,7 @@ class LiveEvents(BaseCallbackHandler):
             return []
         # A call has only one result. But if this append starts a new call with the same id, that call needs its own.
         starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
-        has_result = self._execution.calls.get(call_id)
+        has_result = self._execution.has_result_by_call_id.get(call_id)
         if has_result and not starts_again:
             return []
         content = text_of(message.content)
@@ -317,11 +317,11 @@ class LiveEvents(BaseCallbackHandler):
         with self._lock:
             texts = [reply for reply in self._replies.values() if reply.message.started]
             candidates = {reply.message.id for reply in texts if reply.may_stay}
-            self._execution.provisional.ids |= {reply.message.id for reply in texts} - candidates
+            self._execution.provisional_texts.ids |= {reply.message.id for reply in texts} - candidates
             if self._subgraphs.has_chat and len(candidates) > 1:
-                self._execution.provisional.ids |= candidates
+                self._execution.provisional_texts.ids |= candidates
             else:
-                self._execution.provisional.ids -= candidates
+                self._execution.provisional_texts.ids -= candidates
 
     def _reader_update(self, namespace: str, changes: Changes, replies: list[_Reply]) -> ReaderUpdate:
         """Returns the events for a node's new messages, and ends the replies that have not become messages.
@@ -335,7 +335,7 @@ class LiveEvents(BaseCallbackHandler):
         3. The texts that remain in `replies` are ended or withdrawn.
         """
         # The node has finished, so its texts no longer depend on whether the run stops.
-        self._execution.provisional.ids -= {reply.message.id for reply in replies}
+        self._execution.provisional_texts.ids -= {reply.message.id for reply in replies}
         self._update_provisional()
 
         events: list[JsonObject] = []

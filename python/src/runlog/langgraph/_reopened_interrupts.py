@@ -162,7 +162,7 @@ class ReopenedInterrupts:
 
     def _effects_outside_state(self) -> Iterator[tuple[str, JsonObject]]:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
-        for step in self._execution.journal.earlier.tools:
+        for step in self._execution.journal.earlier_steps.tools:
             if step.run_id not in self._store.run_ids and (outcome := step.outcome):
                 call_id, effect = step.original_id or step.call_id or "", asdict(StartedCall(step.run_id, step.name))
                 if "content" in outcome:

@@ -67,7 +67,7 @@ class UnsavedReplies:
     def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
         """Returns the event that ends an unsaved reply. It withdraws the text if the graph has another reply."""
         if message.started and has_reply:
-            self._execution.provisional.ids.add(message.id)  # a cancel can come before the event is stored
+            self._execution.provisional_texts.ids.add(message.id)  # a cancel can come before the event is stored
         elif message.started:
             self._add(message.id)
         return message.end(WITHDRAWN if has_reply else {_MARK: True})
@@ -103,14 +103,14 @@ class UnsavedReplies:
                 else:
                     corrections.append(_removal(reply, transcript))
         # Provisional texts are withdrawn if the run stops. The graph has ended, so the remaining ones now stay.
-        execution.provisional.ids -= {*self._published_ids}
+        execution.provisional_texts.ids -= {*self._published_ids}
         return corrections
 
     def _add(self, message_id: str) -> None:
         """Records an unsaved reply. It is provisional, which means that it is withdrawn if the run stops."""
         self._has_any = True
         self._published_ids.append(message_id)
-        self._execution.provisional.ids.add(message_id)
+        self._execution.provisional_texts.ids.add(message_id)
 
     async def _publish_again(self, published: set[str]) -> None:
         """Republishes the unsaved replies of the retried runs.

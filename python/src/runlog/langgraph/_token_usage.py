@@ -55,7 +55,7 @@ class UsageRecorder(BaseCallbackHandler):
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
         self._calls: dict[uuid.UUID, _ModelCall] = {}
         # The numbers of model calls continue after those of earlier hosts. All invocations of a run share the counter.
-        earlier_calls = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
+        earlier_calls = sum(name.startswith(_SCOPE) for name in self._execution.journal.attempt_counts)
         self._numbers = self._execution.integrations.setdefault(UsageRecorder, itertools.count(earlier_calls + 1))
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:

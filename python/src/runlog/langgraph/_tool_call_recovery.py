@@ -31,8 +31,8 @@ class EarlierCalls:
       `replace_rejections` give these outcomes to the graph.
     - `_started` has the calls that have begun since the interrupt and have no result in the graph, with or without a
       rollback. `continue_as` continues their steps.
-    - `journal.earlier` has the steps of the failed runs as the cluster reports them. `continue_as` falls back to it for
-      a run that is not part of the graph's state.
+    - `journal.earlier_steps` has the steps of the failed runs as the cluster reports them. `continue_as` falls back to
+      it for a run that is not part of the graph's state.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class EarlierCalls:
             return None
         interrupt_ids = self._store.state.tool_interrupts.get(call_key, ())
         may_run = StartedCall(**effect).may_run_again(call_key, interrupt_ids, self._store.decisions(), repeat=repeat)
-        has_result_in_this_run = self._execution.calls.get(call_id)
+        has_result_in_this_run = self._execution.has_result_by_call_id.get(call_id)
         if may_run and not has_result_in_this_run:
             return None
         result = self._use_old_result(graph_id)
@@ -90,8 +90,8 @@ class EarlierCalls:
     def continue_as(self, name: str, call_id: str) -> None:
         """Makes the step `name` continue an earlier call, with its idempotency key, attempts and inner steps."""
         journal = self._execution.journal
-        # `journal.earlier` has the steps of the failed runs that have resumed the same interrupts.
-        if step := journal.earlier.tool(call_id):
+        # `journal.earlier_steps` has the steps of the failed runs that have resumed the same interrupts.
+        if step := journal.earlier_steps.tool(call_id):
             step.result = None  # the old result no longer counts, even if this attempt only pauses
         if started := self._started.pop(call_id, None):
             journal.continue_tool(name, started.as_step(call_id))
@@ -118,7 +118,7 @@ class EarlierCalls:
         self._contexts.apply_to_root(effect["context"])
         stored = self._saver.load(effect["result"]) if effect["result"] else None
         result = result_of(graph_id, effect, stored, conversation)
-        step = self._execution.journal.earlier.tool(call_id)
+        step = self._execution.journal.earlier_steps.tool(call_id)
         for message in results_in(result):
             # Do not publish a result twice. If the model has reused the id, the event would replace another call's
             # result.

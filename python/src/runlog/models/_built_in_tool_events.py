@@ -49,7 +49,7 @@ class ExtraEvents:
         It lists the deferred extras in `stored["late"]`, and the tool calls without a result in `stored["openCalls"]`.
         """
         # `taken` has the ids of all tool calls of this run.
-        taken = self._execution.shared(Scopes).call_ids
+        taken = self._execution.singleton(Scopes).call_ids
         characters = count = 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
             position: JsonObject = {"at": at}
@@ -110,7 +110,7 @@ class ExtraEvents:
         items = [one for one in objects_in(request.get("input")) if _RESULT_TYPE.search(str(one.get("type")))]
         newest = {str(item.get("call_id") or item.get("approval_request_id")): item for item in items}
         if items and (request.get("previous_response_id") or request.get("conversation")):
-            earlier = await self._execution.shared(EarlierCalls).all()
+            earlier = await self._execution.singleton(EarlierCalls).all()
             self._open_calls |= {call.id: call.id for call in earlier if call.id in newest}
         with_result = [sent_id for sent_id in newest if sent_id in self._open_calls]
         return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in with_result]

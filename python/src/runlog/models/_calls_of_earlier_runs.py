@@ -111,7 +111,7 @@ class EarlierCalls:
 
         async def deny(step: Step) -> None:
             # Skip the denial if this run has already published something for the tool call, or has begun its tool.
-            if call_id not in execution.calls and call_id not in execution.begun_calls:
+            if call_id not in execution.has_result_by_call_id and call_id not in execution.begun_calls:
                 step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
 
         with suppress(StepFailed):  # the log rejects it only if the call has a result
@@ -124,7 +124,7 @@ class EarlierCalls:
         # A stored denial does not count as a result, so its tool call stays in the list.
         with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
         # `earlier.tools` has the tools that began in runs which resumed the same interrupts, and did not complete.
-        begun = {tool.call_id for tool in journal.earlier.tools}
+        begun = {tool.call_id for tool in journal.earlier_steps.tools}
         replies = [one for one in reversed(messages) if one.get("role") == "assistant"]
         # Each tool call by its id, with its age, which is the number of replies after it.
         all_calls: dict[str, tuple[int, JsonObject]] = {}
@@ -189,4 +189,4 @@ class EarlierCalls:
     def _has_begun(self, step: str) -> bool:
         """Returns whether a step with this name has begun in any scope."""
         ending = f"/{escape(step)}#1"
-        return any(f"/{name}".endswith(ending) for name in self._execution.journal.begun)
+        return any(f"/{name}".endswith(ending) for name in self._execution.journal.attempt_counts)

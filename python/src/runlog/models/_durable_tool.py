@@ -143,7 +143,7 @@ class _Tool:
         # `name` is the name of the step. `call_id` is None if the result goes to no tool call of the conversation.
         name, call_id = await match_call(execution, use)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
-        repeat = self._options.repeat and call_id not in execution.shared(EarlierCalls).denied
+        repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).denied
         options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
         try:
             return await perform(execution, name, function, options)

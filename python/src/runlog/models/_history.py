@@ -70,7 +70,7 @@ async def history_for(
         messages = without_thinking(messages)
     elif format == "anthropic":
         # Keep the thinking. The transport later checks it against the request's system prompt and tools.
-        run._execution.shared(EarlierThinking).expect(conversation)
+        run._execution.singleton(EarlierThinking).expect(conversation)
     return {"input" if format == "responses" else "messages": messages} | ({"system": system} if system else {})
 
 
@@ -78,9 +78,9 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     """Returns the prompt with placeholders for the attachments that the model has rejected."""
     nodes, held_run = execution.nodes, execution.held_run
     # `end` is the offset up to which the prompt includes the results that this run has given to earlier tool calls.
-    end = await execution.shared(EarlierCalls).store_denials() or {}
+    end = await execution.singleton(EarlierCalls).store_denials() or {}
     # `view` has the query parameters that select this run's conversation.
-    query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
+    query = query | execution.branch_query | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     # While the prompt is read, prefetch the data that `read_rejected` needs.
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:

@@ -8,7 +8,7 @@
 A "silent" reply is stored, but kept out of the conversation. A "retrieval" is a request that polls for a response
 which OpenAI computes in the background. Only the first retrieval that finds it finished counts as a new reply.
 
-`execution.shared(SomeClass)` returns the run's only instance of that class.
+`execution.singleton(SomeClass)` returns the run's only instance of that class.
 """
 
 import asyncio
@@ -87,7 +87,7 @@ def run_for_request() -> Run | None:
     if not (run := run_of_caller()):
         return None
     # This turns off the warning that no request has used the run's transport.
-    run._execution.shared(TransportUse).has_request = True
+    run._execution.singleton(TransportUse).has_request = True
     context = context_of_caller()
     # `enclosing` is a generator that reads context variables, so it must be consumed in the caller's context.
     enclosing_attempts = context.run(list, run._execution.scopes.enclosing())
@@ -100,9 +100,9 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
     """Returns the response to a request, from a stored step or a new one. Call this in the host's event loop."""
     execution = run._execution
     await _reject_if_ended(execution)
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     scope = scopes.current()
-    built_in_tools = execution.shared(ExtraEvents)
+    built_in_tools = execution.singleton(ExtraEvents)
     is_silent = _is_silent(request, settings, scopes)
     results = await _store_tool_results(execution, request, is_silent=is_silent)
     # Anthropic's thinking is valid only with the same "setup": the system prompt and the tools.
@@ -133,7 +133,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
     stored = await perform(execution, name, call_model, StepOptions(backoff=settings.backoff, timeout=settings.timeout))
     if stored.get("signedWith") != setup:
         # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
-        execution.shared(EarlierThinking).expect_stale(stored)
+        execution.singleton(EarlierThinking).expect_stale(stored)
     # This writes the events of built-in tools that did not fit into the step's append.
     await built_in_tools.finish(request, stored)
 
@@ -151,11 +151,11 @@ async def _reject_if_ended(execution: Execution) -> None:
 
 async def _store_tool_results(execution: Execution, request: ModelRequest, *, is_silent: bool) -> list[SentResult]:
     """Stores the tool results of a request that the conversation lacks. Returns all tool results of the request."""
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     scope = scopes.current()
     # Stop expecting the tool calls that the request mentions: they have a result, even if no tool has run.
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
-    pairing = execution.shared(ResultPairing)
+    pairing = execution.singleton(ResultPairing)
     results = results_in(request.wire(request.body).inputs())
     # A tool that sends the conversation to a model must fill in dummy results for open tool calls. Do not store those.
     if not scopes.is_in_tool():
@@ -182,9 +182,9 @@ async def _register_tool_calls(
     calls_by_log_id = {str(call.id): call for call in calls_in(request, stored)}
     if not calls_by_log_id:
         return
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     scopes.call_ids.update(calls_by_log_id)
-    execution.shared(ResultPairing).expect(request.wire(request.body), stored, position_of(results))
+    execution.singleton(ResultPairing).expect(request.wire(request.body), stored, position_of(results))
     # If a parallel reply has an equal tool call, wait until its tool has begun, so that the two are not mixed up.
     await let_equal_calls_begin(scopes, calls_by_log_id.values())
     scopes.expect(_expected_calls(request, stored, calls_by_log_id, is_silent=is_silent))
@@ -236,13 +236,13 @@ async def _fetch_reply(
         stored["background"] = request.retrieves
 
     # Make the ids of the tool calls unique: first those that the SDK gets, then those in the log.
-    _replace_repeated_ids(request.body, stored, attempt.step.key, await execution.shared(EarlierCalls).all())
-    _assign_log_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
+    _replace_repeated_ids(request.body, stored, attempt.step.key, await execution.singleton(EarlierCalls).all())
+    _assign_log_ids(request, stored, execution.singleton(Scopes).call_ids, attempt.step.key)
 
     # Publish the calls of built-in tools and the other tool calls. `live_events` has published the text already.
     if is_silent:
         return stored
-    execution.shared(ExtraEvents).emit(attempt, exchange.live_events, request, stored)
+    execution.singleton(ExtraEvents).emit(attempt, exchange.live_events, request, stored)
     for call in calls_in(request, stored):
         attempt.call(str(call.id), call.name, call.arguments)
     return stored | origin
@@ -258,13 +258,13 @@ def _record_queued_request(
         "isSilent": is_silent,
     }
     stored["background"] = background
-    execution.shared(BackgroundResponses).by_id[background["id"]] = background.copy()
+    execution.singleton(BackgroundResponses).by_id[background["id"]] = background.copy()
 
 
 async def _store_built_in_results(execution: Execution, results: list[JsonObject]) -> None:
     """Appends the result events of built-in tools, except for tool calls that have a result."""
     for result in results:
-        has_result = execution.calls.get(result["toolCallId"])
+        has_result = execution.has_result_by_call_id.get(result["toolCallId"])
         if not has_result:
             with suppress(RunlogError):  # a parallel request has stored it, or it is too large
                 await execution.commit([result])

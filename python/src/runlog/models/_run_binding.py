@@ -99,7 +99,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
     if isinstance(job, DurableTransport):
         if run:
-            run._execution.shared(TransportUse)  # creating it registers the warning about an unused transport
+            run._execution.singleton(TransportUse)  # creating it registers the warning about an unused transport
         # Bind a copy, so that the given transport can still be bound to other runs.
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):

@@ -54,7 +54,7 @@ class Scopes:
     """The scopes of one run. Use it only in the host's event loop."""
 
     def __init__(self, execution: Execution) -> None:
-        self.call_ids = {*execution.calls}
+        self.call_ids = {*execution.has_result_by_call_id}
         """The ids that calls have in this run."""
         self._execution = execution
         self._scope_of_step: dict[str, str] = {}  # for each begun step, by its bare name, the prefix of its scope
@@ -92,7 +92,7 @@ class Scopes:
 
     def record_begun_steps(self) -> None:
         """Records the scope of each step that has begun, on any host."""
-        for name in self._execution.journal.begun:
+        for name in self._execution.journal.attempt_counts:
             step = name.rpartition("/")[2].rpartition("#")[0]  # without the scope and the number
             self._scope_of_step[step] = scope_of(name)
 

@@ -53,7 +53,7 @@ class StepNames:
 
     def __init__(self, journal: Journal, prefix: str, replies: Replies) -> None:
         self._journal, self._replies = journal, replies
-        entries = entries_of(journal.scopes.get(prefix, ()))
+        entries = entries_of(journal.records_by_scope.get(prefix, ()))
         ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
         # The recorded steps that no request on this host has taken yet.
         self._open = [

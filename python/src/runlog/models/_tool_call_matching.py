@@ -113,8 +113,8 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
     It raises `not_approved` if the call lacks its approval. Otherwise the tool would run now, and again in the run that
     gets the approval.
     """
-    scopes = execution.shared(Scopes)
-    earlier = execution.shared(EarlierCalls)
+    scopes = execution.singleton(Scopes)
+    earlier = execution.singleton(EarlierCalls)
     # A tool has its own conversation, so a use inside another tool cannot belong to the thread's earlier calls.
     earlier_calls = [] if scopes.is_in_tool() else await earlier.all()
     # `logged_id` hashes an id that is too long for the log, and leaves any other as it is.
@@ -143,7 +143,7 @@ async def match_call(execution: Execution, use: ToolUse) -> Choice:
 
 def _free_among(execution: Execution, calls: list[EarlierCall]) -> list[EarlierCall]:
     """Returns the calls of earlier runs whose steps no use has taken, and that this host has not called otherwise."""
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     if calls:
         scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
     # `count_of` says how often this host has called a step with that name in the caller's scope.
@@ -165,14 +165,14 @@ def _match_earlier_by_arguments(execution: Execution, use: ToolUse, free: list[E
 def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
     """Takes the call of an earlier run, unless the match is ambiguous or the tool has already run without it."""
     call = best[0]
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     journal = execution.journal
     # A call is new if its step has begun neither in an earlier run nor on an earlier host.
-    is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
+    is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.attempt_counts
     # If an older version of this package ran the tool as a standalone step, keep that step and its idempotency key.
     standalone = _next_name(execution, use.standalone_step)
-    steps_of_earlier_runs = journal.earlier.others  # those that belong to no tool call, by name
-    if is_new and (standalone in journal.begun or standalone in steps_of_earlier_runs):
+    steps_of_earlier_runs = journal.earlier_steps.function_steps  # those that belong to no tool call, by name
+    if is_new and (standalone in journal.attempt_counts or standalone in steps_of_earlier_runs):
         return Choice(use.standalone_step, None)
 
     # A call that was found by its id can be taken already, or can lack its approval.
@@ -186,7 +186,7 @@ def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], f
     if is_new and _differ(best):
         return Choice(use.standalone_step, None)
     # `unclear` has the calls whose decision is neither an approval nor a denial.
-    if is_new and call.id in execution.shared(EarlierCalls).unclear:
+    if is_new and call.id in execution.singleton(EarlierCalls).unclear:
         advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
         warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
     scopes.take(call.step)
@@ -196,7 +196,7 @@ def _take_earlier(execution: Execution, use: ToolUse, best: list[EarlierCall], f
 
 def _calls_of_this_run(execution: Execution, use: ToolUse, *, needs_id: bool) -> list[ExpectedCall]:
     """Returns the free calls of this run that fit best. With `needs_id`, a call must have the id of the use."""
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     id = use.call_id
     calls = [call for scope in scopes.enclosing() for call in scope.calls]
     if not needs_id and (other := _call_from_other_step(execution, use, calls)):
@@ -221,7 +221,7 @@ def _call_from_other_step(execution: Execution, use: ToolUse, in_scope: list[Exp
     That happens when a program calls the model in one step, and runs the tool outside that step.
     """
     # A tool has its own conversation, so it takes no such call. Neither does code in a scope of a framework's adapter.
-    if execution.shared(Scopes).is_in_tool() or current_framework.get().scope():
+    if execution.singleton(Scopes).is_in_tool() or current_framework.get().scope():
         return None
     id = use.call_id
     if not id or not _is_published(execution, id) or any(call.sent_id == id for call in in_scope):
@@ -250,7 +250,7 @@ def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedC
     if step == unsure:
         warn_once("the arguments of the tool %s do not show its call. %s", use.name, _ID_ADVICE)
         call.may_have_run = True
-    execution.shared(Scopes).take(step)
+    execution.singleton(Scopes).take(step)
     gives_result = step == call.step and not call.is_silent
     return Choice(step, call.id if gives_result else None)
 
@@ -258,7 +258,7 @@ def _take_from_this_run(execution: Execution, use: ToolUse, best: list[ExpectedC
 def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall]) -> bool:
     """Returns whether a use fits only one call. Taken calls compete, too, because a program can run a tool twice."""
     call = best[0]
-    scopes = execution.shared(Scopes)
+    scopes = execution.singleton(Scopes)
     # An id that is known to belong to a call decides alone. Any other id may be the library's invention.
     if use.call_id and (use.call_id == call.sent_id or _is_published(execution, use.call_id)):
         return use.call_id == call.sent_id and len(best) == 1
@@ -285,12 +285,12 @@ def _identifies_call(execution: Execution, use: ToolUse, best: list[ExpectedCall
 
 def _is_published(execution: Execution, call_id: str | None) -> bool:
     """Returns whether this run's part of the conversation has a call with this id."""
-    return call_id in execution.calls
+    return call_id in execution.has_result_by_call_id
 
 
 def _has_result(execution: Execution, call_id: str) -> bool:
     """Returns whether this run has stored a result for a call."""
-    return bool(execution.calls.get(call_id))
+    return bool(execution.has_result_by_call_id.get(call_id))
 
 
 def _differ(calls: Iterable[ExpectedCall | EarlierCall]) -> bool:
@@ -300,12 +300,12 @@ def _differ(calls: Iterable[ExpectedCall | EarlierCall]) -> bool:
 
 def _next_name(execution: Execution, step: str) -> str:
     """Returns the full name that a step would get if it were called now, with its scope and its number."""
-    return f"{execution.shared(Scopes).current().prefix}{step}#{execution.scopes.count_of(step) + 1}"
+    return f"{execution.singleton(Scopes).current().prefix}{step}#{execution.scopes.count_of(step) + 1}"
 
 
 def _is_recorded(execution: Execution, step: str) -> bool:
     """Returns whether the journal says that the next step with this name has begun."""
-    return _next_name(execution, step) in execution.journal.begun
+    return _next_name(execution, step) in execution.journal.attempt_counts
 
 
 def _not_approved(call_id: str, state: str | None) -> RunlogError:

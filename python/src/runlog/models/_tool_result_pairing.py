@@ -120,8 +120,8 @@ class ResultPairing:
             if "background" in stored and not stored["background"].get("hasEnded"):
                 continue  # the provider had only queued the request, so there is no reply
             for call in _calls_in(wire_named(stored["format"])({}), stored):
-                # `execution.calls` says for each published tool call whether it has a result.
-                call.is_paired = bool(call.reply_id and self._execution.calls.get(call.id))
+                # `execution.has_result_by_call_id` says for each published tool call whether it has a result.
+                call.is_paired = bool(call.reply_id and self._execution.has_result_by_call_id.get(call.id))
                 self._add(call)
         self._earlier_replies = []
 
@@ -131,7 +131,7 @@ class ResultPairing:
         Any other run does not execute those tool calls, so its requests have only placeholders for their results.
         """
         if self._execution.journal.has_decisions:
-            for call in await self._execution.shared(EarlierCalls).all():
+            for call in await self._execution.singleton(EarlierCalls).all():
                 fingerprint = key_of(call.name, call.arguments)
                 self._add(_Call(call.id, None, call.name, fingerprint, reply_id="", earlier=call))
 
@@ -175,7 +175,7 @@ class ResultPairing:
         is_denied = bool(call.earlier and call.earlier.interrupt_state in ("denied", "cancelled"))
         # `published_keys` has this key if any host has copied the result from a request.
         result_key = f"result {call.id}"
-        has_result = execution.calls.get(call.id)
+        has_result = execution.has_result_by_call_id.get(call.id)
         # A read-only host only checks a replay, and writes nothing.
         if not has_result and not execution.held_run.is_read_only:
             metadata = None
@@ -225,14 +225,14 @@ class ResultPairing:
         """Returns whether a tool's step will store the result. A step that the library has cancelled will not."""
         execution = self._execution
         step = f"/tool:{escape(call.id)}#"  # a part of the step's full name, which is `SCOPE/tool:ID#NUMBER`
-        has_result = execution.calls.get(call.id)
+        has_result = execution.has_result_by_call_id.get(call.id)
         if has_result:
             return False
         # The step began in an earlier run, or code on this host is waiting for it (`callers` has the open steps).
-        if (call.earlier and call.earlier.has_begun) or any(step in f"/{name}" for name in execution.callers):
+        if (call.earlier and call.earlier.has_begun) or any(step in f"/{name}" for name in execution.tasks_around_step):
             return True
         # The step began on an earlier host, and this host has yet to continue it.
-        begun = (name for name in execution.journal.begun if step in f"/{name}")
+        begun = (name for name in execution.journal.attempt_counts if step in f"/{name}")
         return call.id not in execution.begun_calls and any(name not in execution.journal.cancelled for name in begun)
 
 

@@ -190,7 +190,7 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     """
     if id := retrieved_id(request):
         # The request polls for a background response. It passes through unless this run has started that response.
-        background = run._execution.shared(BackgroundResponses).by_id.get(id)
+        background = run._execution.singleton(BackgroundResponses).by_id.get(id)
         return request, retrieval(request, background) if background else None
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
@@ -206,7 +206,7 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
 
     # Remove stale thinking. A request with an AWS signature must stay as it is, because the signature covers the body.
     is_signed = request.headers.get("authorization", "").startswith("AWS4-")
-    if is_signed or not (body := run._execution.shared(EarlierThinking).without_stale(parsed.body)):
+    if is_signed or not (body := run._execution.singleton(EarlierThinking).without_stale(parsed.body)):
         return request, parsed
     outdated = ("content-length", "content-encoding", "transfer-encoding")
     headers = [(name, value) for name, value in request.headers.multi_items() if name not in outdated]

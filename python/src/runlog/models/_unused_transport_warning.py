@@ -19,7 +19,7 @@ class TransportUse:
         self._execution = execution
         self.has_request = False
         # `last_checks` run when the agent has returned and its steps have ended.
-        execution.last_checks.append(self._check)
+        execution.final_checks.append(self._check)
 
     def _check(self) -> None:
         execution, held_run = self._execution, self._execution.held_run
@@ -28,7 +28,9 @@ class TransportUse:
         if self.has_request or has_interrupt or held_run.is_read_only or execution.fatal.error:
             return
         is_continued = held_run.lease_number > 1 or held_run.is_retry  # so it may have skipped all requests
-        if is_continued and any(map(_MODEL_STEP.search, [*execution.journal.begun, *execution.journal.finished])):
+        if is_continued and any(
+            map(_MODEL_STEP.search, [*execution.journal.attempt_counts, *execution.journal.finished])
+        ):
             return
         warn_once(
             "run %s has ended, and transport_for has had no model request. If the run has called a model, its "

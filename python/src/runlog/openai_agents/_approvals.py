@@ -144,10 +144,10 @@ class Approvals:
         A later `invoke` can still run these calls.
         """
         decisions = [*self._decisions.values()]
-        for turn in await self._execution.shared(PausedTurns).remaining():
+        for turn in await self._execution.singleton(PausedTurns).remaining():
             decisions += [one for one in turn.decisions.values() if self._has_tool_of(one)]
         # `last_checks` run when the agent has returned and its steps have ended.
-        self._execution.last_checks += [functools.partial(check_performed, self._execution, one) for one in decisions]
+        self._execution.final_checks += [functools.partial(check_performed, self._execution, one) for one in decisions]
 
     def _has_tool_of(self, decision: Decision) -> bool:
         """Returns whether the decision can be about a tool of this agent. An MCP server can have any tool."""
@@ -159,7 +159,7 @@ class Approvals:
         """Returns what to tell the SDK about a request, or None if it is still undecided."""
         approval = _approval_of(self._decisions[request.id]) if request.id in self._decisions else None
         # `earlier` is this call's tool in a run that resumed the same interrupt, and did not complete.
-        earlier = self._execution.journal.earlier.tool(request.call_id)
+        earlier = self._execution.journal.earlier_steps.tool(request.call_id)
         if earlier and earlier.outcome and not (approval and approval.approved):
             # A failed run has already begun the tool. Approve it: its step will only return the outcome of that run.
             return _Approval(True)
@@ -170,7 +170,7 @@ class Approvals:
 
         The SDK continues only one state. So the run fails if it also approves a tool call of an older turn.
         """
-        turns = await self._execution.shared(PausedTurns).remaining()
+        turns = await self._execution.singleton(PausedTurns).remaining()
         if not (own := [turn for turn in turns if turn.value["agent"] == self._agent.name]):
             return None
         for turn in own:

@@ -53,7 +53,7 @@ async def check_reviewed(execution: Execution, decision: Decision, item: ToolApp
 def check_performed(execution: Execution, decision: Decision) -> None:
     """Fails a run at its end if an approved call has no step, no result and no new interrupt."""
     # Collect the ids of the tool calls whose tool has begun, that have a result, or that have a new interrupt.
-    handled = execution.begun_calls | {id for id, has_result in execution.calls.items() if has_result}
+    handled = execution.begun_calls | {id for id, has_result in execution.has_result_by_call_id.items() if has_result}
     handled |= {note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note}
     if is_due(execution, decision) and handled.isdisjoint({decision.call_id, without_suffix(decision.call_id)}):
         execution.fail(

@@ -116,17 +116,17 @@ class LiveEvents:
 
     async def _publish(self, outputs: dict[str, Any]) -> None:
         """Stores a result event for each tool call that lacks one. `outputs` has what the model gets, by call id."""
-        # The order is `behind` while this host has records of earlier hosts left to replay. `is_next` then says whether
-        # the next step with that name is among them.
-        is_replaying = self._execution.scopes.order().behind
+        # The order is `has_unreplayed_steps` while this host has records of earlier hosts left to replay. `is_next`
+        # then says whether the next step with that name is among them.
+        is_replaying = self._execution.scopes.order().has_unreplayed_steps
         if is_replaying and self._execution.scopes.is_next("model"):
             # An earlier host got as far as the next model call, so it has published these results. A later reply can
             # have open tool calls with the same ids, which must not get them.
             return
         for call_id, output in outputs.items():
-            # `execution.calls` says for each tool call of this run whether it has a result. A tool call of an earlier
-            # run is not in there, and lacks its result only if it is in `_awaited`.
-            has_result = self._execution.calls.get(call_id, call_id not in self._awaited)
+            # `execution.has_result_by_call_id` says for each tool call of this run whether it has a result. A tool call
+            # of an earlier run is not in there, and lacks its result only if it is in `_awaited`.
+            has_result = self._execution.has_result_by_call_id.get(call_id, call_id not in self._awaited)
             if has_result:
                 continue
             held = self.held_results.pop(call_id, None)

@@ -112,7 +112,11 @@ def _request_body_of(model: Model, request: ModelArguments) -> JsonObject:
 
 def _taken_ids(execution: Execution) -> set[str]:
     """Returns the ids of the tool calls of earlier runs that still have no result."""
-    still_open = [id for id in open_call_ids(execution.branch["messages"]) if without_suffix(id) not in execution.calls]
+    still_open = [
+        id
+        for id in open_call_ids(execution.branch["messages"])
+        if without_suffix(id) not in execution.has_result_by_call_id
+    ]
     return {*still_open, *map(without_suffix, still_open)}
 
 
@@ -194,7 +198,7 @@ class DurableModel(ModelProxy):
 
         # After a broken stream, the retry does not stream, so that the provider's client applies its own retries.
         # `failures` counts the failed attempts of a step, on all hosts.
-        has_broken = self._invocation.execution.journal.failures[attempt.name] > 0
+        has_broken = self._invocation.execution.journal.retry_counts[attempt.name] > 0
         first, second = (unstreamed, streamed) if has_broken else (streamed, unstreamed)
         try:
             value = await first()

@@ -23,8 +23,8 @@ from agents.tool_context import ToolContext
 from .._api_types import JsonObject
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
 from .._events import INTERRUPTED, TIMED_OUT
-from .._runtime._exit_guard import contained
-from .._runtime._user_functions import awaited
+from .._runtime._exit_guard import contain_exits
+from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape
 from ._guardrails import durable_guardrails
@@ -94,7 +94,7 @@ def _approval_rule(tool: FunctionTool) -> Any:
         return rule
 
     async def needs_approval(context: Any, arguments: dict[str, Any], call_id: str) -> Any:
-        return validation_changes(tool, arguments) or await awaited(rule(context, arguments, call_id))
+        return validation_changes(tool, arguments) or await await_if_needed(rule(context, arguments, call_id))
 
     return needs_approval
 
@@ -229,11 +229,11 @@ class _Call:
         context = self._context
         work = sdk_tools.invoke_function_tool(function_tool=tool, context=context, arguments=self._arguments)
         try:
-            return await contained(work)
+            return await contain_exits(work)
         except Exited as error:
             if not (describe := sdk_tools.resolve_function_tool_failure_error_function(tool)):
                 raise
-            return await awaited(describe(context, error))
+            return await await_if_needed(describe(context, error))
 
     def _paused_agent(self) -> Any:
         """Returns the result of the agent that is this tool, if it waits for approvals."""

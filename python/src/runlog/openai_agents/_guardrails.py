@@ -16,7 +16,7 @@ from agents import (
 )
 
 from .._api_types import JsonObject
-from .._runtime._user_functions import awaited, in_loop
+from .._runtime._user_functions import await_if_needed, in_loop
 from .._step import Attempt
 from .._steps._scope import escape
 from ._invoke_state import Invocation
@@ -42,14 +42,14 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
         outputs = []  # gets the original output if the guardrail runs on this host
 
         async def work(_: Attempt) -> JsonObject:
-            output = await awaited(guardrail.guardrail_function(*arguments))
+            output = await await_if_needed(guardrail.guardrail_function(*arguments))
             outputs.append(output)
             outcome = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
             return {"verdict": outcome, **encoded(output.output_info)}
 
         # Run without a step if an inner agent has outlived its tool, or if the replayed history has no such step.
         if invocation.caller.ended or await in_loop(invocation.execution.held_run.loop, _was_no_step(invocation, name)):
-            return await awaited(guardrail.guardrail_function(*arguments))
+            return await await_if_needed(guardrail.guardrail_function(*arguments))
         value = await invocation.step(name, work, label=label, context=wrapper.context)
         kind = GuardrailFunctionOutput if is_agent_guardrail else ToolGuardrailFunctionOutput
         return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])

@@ -12,7 +12,7 @@ from typing import Any
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
 from .._api_types import JsonObject
-from .._runtime._user_functions import awaited
+from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape
 from ._agent_discovery import targets_of
@@ -46,7 +46,7 @@ def durable_handoff(
             except Exception as error:
                 if not describe_failure:
                     raise
-                text = await awaited(describe_failure(context, error))
+                text = await await_if_needed(describe_failure(context, error))
                 record["declined"] = attempt.record_fields["declined"] = True
                 attempt.result_metadata = {"failed": True}
                 return text
@@ -97,6 +97,6 @@ def _publishing_results(live_events: LiveEvents, input_filter: Callable[[Handoff
 
     async def filtered(data: HandoffInputData) -> Any:
         await live_events.publish_results(item.raw_item for item in data.new_items)
-        return await awaited(input_filter(data))
+        return await await_if_needed(input_filter(data))
 
     return filtered

@@ -22,7 +22,7 @@ from .._option_names import check_names, flag_of
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, without_untrusted
 from .._rejected_attachments import attachments_of
 from .._run import Run
-from .._runtime._user_functions import awaited, uninterrupted
+from .._runtime._user_functions import await_if_needed, uninterrupted
 from .._step import current_step
 from .._steps._execution import Execution
 from ._agent_discovery import team_of
@@ -95,7 +95,7 @@ async def invoke(
     copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, live_events, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
     # `load` applies the context changes of earlier runs.
-    context_lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
+    context_lasts = start_with_last_context and await run._execution.singleton(LastingContexts).load(context)
 
     # Choose the agent that replies first, and build its input.
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
@@ -150,7 +150,7 @@ async def invoke(
     if result.interruptions:
         await approvals.raise_interrupts(result, interrupt_metadata)
     # If the host's agent returns `result`, which is not JSON, the run's result is the final output.
-    run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
+    run._execution.substitute_result(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
 
 
@@ -205,7 +205,7 @@ def _preparing_input(config: RunConfig, live_events: LiveEvents, steering: Steer
         live_events.record_model_call()
         await live_events.publish_results(data.model_data.input)
         data.model_data.input = with_numbered_calls(await steering.insert_into(data.model_data.input, data.context))
-        return await awaited(given(data) if given else data.model_data)
+        return await await_if_needed(given(data) if given else data.model_data)
 
     config.call_model_input_filter = prepare
     return config

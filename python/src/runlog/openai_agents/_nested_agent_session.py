@@ -8,7 +8,7 @@ from typing import Any
 
 from pydantic_core import to_jsonable_python
 
-from .._runtime._user_functions import awaited
+from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from ._invoke_state import Invocation
 
@@ -45,7 +45,7 @@ class DurableSession:
                 # An earlier attempt may have added the items before its host died.
                 if name == "add_items" and attempt.step.attempt > 1 and await self._ends_with(*arguments, **options):
                     return None
-                return to_jsonable_python(await awaited(method(*arguments, **options)))
+                return to_jsonable_python(await await_if_needed(method(*arguments, **options)))
 
             return await self._invocation.step(f"session:{name}", work, repeat=name != "pop_item")
 

@@ -109,8 +109,11 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
 def _began_without_inner_agents(execution: Execution) -> bool:
     """Returns whether the caller is replaying a step from an older version, which gave inner agents no steps."""
     order = execution.scopes.order()
-    # The order is `behind` while this host has records left to replay. `recorded` has the steps of earlier hosts.
-    return order.behind and not any(name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded)
+    # The order is `has_unreplayed_steps` while this host has records left to replay. `recorded` has the steps of
+    # earlier hosts.
+    return order.has_unreplayed_steps and not any(
+        name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded
+    )
 
 
 def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:

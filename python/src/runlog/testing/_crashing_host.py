@@ -102,9 +102,9 @@ class RunProbe(CrashProbe):
         self._nodes: list[str] = []  # the namespaces of the running nodes
         self._loops: dict[object, int] = {}  # for each iterator over a set: the items that were left at its first step
         self.held_run.probe = self
-        # If a new host does not call a recorded step, the run fails after a grace period. `is_hurried` shortens that
-        # period from 10 seconds to 2, so that the test fails sooner.
-        execution.fatal.is_hurried = True
+        # If a new host does not call a recorded step, the run fails after a grace period. `has_short_grace` shortens
+        # that period from 10 seconds to 2, so that the test fails sooner.
+        execution.fatal.has_short_grace = True
         host.runs.append(self)
 
     @contextmanager

@@ -19,7 +19,7 @@ from .._client import Client
 from .._errors import describe
 from .._run import Agent, Run, with_typed_input
 from .._runtime._threads import context_of_caller
-from .._runtime._user_functions import awaited
+from .._runtime._user_functions import await_if_needed
 from .._summary import Summarize, summarizing
 from .._typed import AnyAgent, name_of_agent
 from ._crashing_host import Host, Point, RunProbe
@@ -108,7 +108,7 @@ class Trial:
         is_stored = execution.result_is_stored
         execution.result_is_stored = True
         result = await self.agents[name](run)
-        probe.result = execution.for_caller(result)
+        probe.result = execution.result_for_caller(result)
         execution.result_is_stored = is_stored
         return result
 
@@ -194,7 +194,7 @@ class Trial:
             effects.add(caller, name, key)
 
         try:
-            agent = await awaited(self._subject.create(effect))
+            agent = await await_if_needed(self._subject.create(effect))
         except Exception as error:
             raise TypeError(f"{_USAGE}, but it has raised {describe(error)}") from error
         if not callable(agent):
@@ -216,7 +216,7 @@ class Trial:
         input = {name: value for name, value in input.items() if name not in ids}
         metadata = self._subject.metadata if thread_id == self.thread_id else None
         fields = {"input": input, "agent": agent, "metadata": metadata, "takeoverMs": 600_000}
-        await self.log._session.asking.ask(ids | fields, None)
+        await self.log._session.run_creator.ask(ids | fields, None)
 
     async def _resume_interrupts(self) -> bool:
         """Creates the runs that resume new interrupts, and returns whether there were any."""
@@ -229,7 +229,7 @@ class Trial:
             resume = []
             async for listed in self.log.interrupts(thread_id=run["threadId"]):
                 if listed["runId"] == run["runId"]:
-                    payload = await awaited(answer(listed | listed["interrupt"]))
+                    payload = await await_if_needed(answer(listed | listed["interrupt"]))
                     resume.append({"interruptId": listed["interruptId"], "status": "resolved", "payload": payload})
             if resume:
                 await self._create_run({"resume": resume}, run["threadId"], run.get("agent"))
