@@ -22,7 +22,7 @@ export class StepTimeout {
    */
   failure;
 
-  /** @param {import("../steps/function-step.js").Task} task */
+  /** @param {import("../steps/replay-or-run.js").Task} task */
   constructor(task) {
     this.#task = task;
     this.#controller = childController(task.scope.signal);

@@ -24,7 +24,7 @@ export class DrainGate {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {import("./idle-release.js").OpenSteps} openSteps
+   * @param {import("./open-steps.js").OpenSteps} openSteps
    * @param {AbortSignal} draining
    */
   constructor(heldRun, openSteps, draining) {

@@ -65,7 +65,7 @@ export class StepRunner {
   /**
    * Calls the function of a step until an attempt stores its outcome.
    * @param {Task} task
-   * @param {import("./function-step.js").Start} start
+   * @param {import("./replay-or-run.js").Start} start
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
     const { name, scope, watch } = task;

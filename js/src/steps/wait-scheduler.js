@@ -5,7 +5,7 @@
 // order in which they really ended. A *watched* wait is one for a message or a child, which only the cluster can
 // report.
 //
-// A `task` is one call of a step. `openSteps` (idle-release.js) is told when each wait begins and ends, because it
+// A `task` is one call of a step. `openSteps` (open-steps.js) is told when each wait begins and ends, because it
 // releases a run in which all steps only wait.
 import { pause, turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
@@ -59,7 +59,7 @@ export class Waits {
   /**
    * @param {HeldRun} heldRun
    * @param {AbortController} halt
-   * @param {import("./idle-release.js").OpenSteps} openSteps
+   * @param {import("./open-steps.js").OpenSteps} openSteps
    * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
    */
   constructor(heldRun, halt, openSteps, slot) {

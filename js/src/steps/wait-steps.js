@@ -57,7 +57,7 @@ export class WaitSteps {
    * Waits, and stores the outcome. It returns the record when it is its turn.
    * @param {Task} task
    * @param {Awaited} awaited
-   * @param {import("./function-step.js").Start} start
+   * @param {import("./replay-or-run.js").Start} start
    * @returns {Promise<Finished>}
    */
   async perform(task, { inbox, call, ...awaited }, { begin, key }) {
