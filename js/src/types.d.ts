@@ -29,9 +29,9 @@ export type { Note, Usage } from "./records/terminal-event.js";
 export type { Finished } from "./records/step-history.js";
 export type { Attempt } from "./steps/attempt.js";
 export type { Outbox } from "./steps/append-queue.js";
-export type { Task } from "./steps/replay-or-run.js";
+export type { Task } from "./steps/step-call.js";
 export type { Scope } from "./steps/scope.js";
-export type { Parts } from "./steps/execution.js";
+export type { Parts } from "./steps/execution-parts.js";
 
 export type Json = Record<string, any>;
 export type Timer = ReturnType<typeof setTimeout>;

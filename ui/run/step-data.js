@@ -30,7 +30,7 @@ export async function stepsOf(run) {
   }
 }
 
-/** The mark that js/src/steps/agent-loop-steps.js stores when the loop of a framework ends with an error. */
+/** The mark that js/src/steps/agent-loop-failure.js stores when the loop of a framework ends with an error. */
 const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
 
 /**

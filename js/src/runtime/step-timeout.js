@@ -22,7 +22,7 @@ export class StepTimeout {
    */
   failure;
 
-  /** @param {import("../steps/replay-or-run.js").Task} task */
+  /** @param {import("../steps/step-call.js").Task} task */
   constructor(task) {
     this.#task = task;
     this.#controller = childController(task.scope.signal);

@@ -6,25 +6,10 @@
 // - `join` is like `stream`, but its caller waits until the event is in the log.
 // - `store` writes events atomically in one append, such as the outcome of a step.
 import { stepRecord } from "../events.js";
-import { isRefusedEvent } from "../lease/held-run.js";
-import { splitIntoBatches, checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
-/** @import { Timer } from "../types.js" */
-
-/**
- * @typedef {Object} LiveSource the source of live events, usually an attempt of a step
- * @property {unknown} [refused] why the log has refused one of them. The later ones are then dropped
- * @typedef {{ type: string, messageId: string, delta: string }} Content a part of a message. It can grow until its
- *   append begins
- * @typedef {{ event: string | Content, source: LiveSource, isBegin?: boolean, onStored?: () => void }} LiveEvent
- */
-
-/** A start record that nobody waits for is sent after this time at the latest. */
-const deferMs = 20;
-/** Start records only join an append of at most this size. So they never make it too large for a node or a proxy. */
-const maxSharedEvents = 500;
-const maxSharedChars = 250_000;
-/** A longer text becomes several events, so that proxies accept each append. */
-const maxDeltaChars = 100_000;
+import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
+import { isTextDelta, mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
+import { DeferredStartRecords, fitTogether } from "./start-records.js";
+/** @import { Content, LiveEvent, LiveSource } from "./live-events.js" */
 
 /** Writes the events of all steps of a run in order. Live events that wait together share an append. */
 export class Outbox {
@@ -38,32 +23,20 @@ export class Outbox {
    * The live events of the last append in the queue, until that append begins.
    * @type {LiveEvent[] | undefined}
    */
-  #waiting;
+  #unsent;
   /**
-   * The pacing ticket of `#waiting`. It is set while that has only text, and nobody waits for its append.
+   * The pacing ticket of `#unsent`. It is set while that has only text, and nobody waits for its append.
    * @type {import("../cluster/append-pacing.js").Ticket | undefined}
    */
-  #ticket;
+  #pacingTicket;
   /** Whether this host has made a start record. */
   hasBegun = false;
-  /**
-   * The start records that go with the next append.
-   * @type {string[]}
-   */
-  #deferred = [];
-  /** When the first of them was made. */
-  #deferredAt = 0;
-  /**
-   * Sends the deferred records. Quick steps share one timer, because a timer costs much more than reading the clock.
-   * @type {Timer | undefined}
-   */
-  #timer;
-  /** The number of start records that have left `#deferred`, and are not in the log yet. */
-  #beginsInFlight = 0;
+  #deferred;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
   constructor(heldRun) {
     this.#heldRun = heldRun;
+    this.#deferred = new DeferredStartRecords(heldRun, () => this.#streamDeferred());
   }
 
   /**
@@ -92,26 +65,12 @@ export class Outbox {
    * @param {string} event
    */
   defer(event) {
-    this.#deferred.push(event);
-    if (this.#deferred.length === 1) this.#deferredAt = performance.now();
-    if (this.#timer === undefined) this.#timer = setTimeout(this.#streamOverdue, deferMs);
+    this.#deferred.add(event);
   }
-
-  /** Sends the deferred start records if the oldest has waited for `deferMs`. Otherwise it sets the timer again. */
-  #streamOverdue = () => {
-    this.#timer = undefined;
-    if (this.#deferred.length === 0 || this.#heldRun.signal.aborted) return;
-    const leftMs = this.#deferredAt + deferMs - performance.now();
-    if (leftMs >= 1) this.#timer = setTimeout(this.#streamOverdue, leftMs);
-    else this.#streamDeferred();
-  };
 
   /** Returns the deferred start records, for the last append of a host. It returns none if that could leave a gap. */
   takeUnsent() {
-    // An earlier start record that is still in flight may never be stored. The log would then have only later ones.
-    const hasNoGap = this.#beginsInFlight === 0;
-    const begins = this.#takeDeferred();
-    return hasNoGap && fitTogether(begins) ? begins : [];
+    return this.#deferred.takeForLastAppend();
   }
 
   /**
@@ -124,36 +83,20 @@ export class Outbox {
   }
 
   /**
-   * Streams a text delta. It is joined to the last delta of its source, if that belongs to the same message and still
-   * waits. So it can overtake the text of parallel steps, but no other event.
+   * Writes a text delta soon. If possible, it is merged with a delta that still waits.
    * @param {LiveSource} source
    * @param {Content} content
    */
-  streamText(source, { type, messageId, delta }) {
+  streamText(source, content) {
+    const { type, messageId, delta } = content;
     this.#streamDeferred();
-    // Search backwards for an event of this source. A string is a serialized event other than text, and ends the
-    // search.
-    const last = this.#waiting?.findLast((live) => live.source === source || typeof live.event === "string")?.event;
-    const canJoin =
-      typeof last === "object" &&
-      last.messageId === messageId &&
-      last.type === type &&
-      last.delta.length + delta.length <= maxDeltaChars;
-    if (canJoin) {
-      last.delta += delta;
-      return;
-    }
-    for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, source });
+    if (this.#unsent && mergeDelta(this.#unsent, source, content)) return;
+    for (const part of splitIntoDeltas(delta)) this.#enqueue({ event: { type, messageId, delta: part }, source });
   }
 
   #streamDeferred() {
-    if (this.#deferred.length === 0) return;
-    for (const live of this.#asLive(this.#takeDeferred())) this.#enqueue(live);
-  }
-
-  #takeDeferred() {
-    this.#beginsInFlight += this.#deferred.length;
-    return this.#deferred.splice(0);
+    if (this.#deferred.isEmpty) return;
+    for (const live of this.#asLive(this.#deferred.take())) this.#enqueue(live);
   }
 
   /**
@@ -161,9 +104,7 @@ export class Outbox {
    * @param {string[]} begins
    */
   #asLive(begins) {
-    const onStored = () => {
-      this.#beginsInFlight--;
-    };
+    const onStored = () => this.#deferred.markStored(1);
     return begins.map((event) => ({ event, source: {}, isBegin: true, onStored }));
   }
 
@@ -172,39 +113,48 @@ export class Outbox {
    * @param {LiveEvent} live
    */
   #enqueue(live) {
-    // A text delta stays an object, so that it can grow. All other events are serialized already.
-    const isText = typeof live.event !== "string";
-    if (!isText) this.#stopPacing();
-    if (this.#waiting) {
-      this.#waiting.push(live);
-      return;
-    }
+    if (!isTextDelta(live)) this.#stopPacing();
+    if (this.#unsent) this.#unsent.push(live);
+    else this.#queueLiveAppend(live);
+  }
 
-    // No append waits, so queue a new one. Later live events join `waiting` until that append begins.
-    const waiting = [live];
-    const ticket = isText ? {} : undefined; // the pacer fills it in
-    this.#waiting = waiting;
-    this.#ticket = ticket;
+  /**
+   * Queues a new append. Later live events join it until it begins.
+   * @param {LiveEvent} first
+   */
+  #queueLiveAppend(first) {
+    const unsent = [first];
+    const ticket = isTextDelta(first) ? {} : undefined; // the pacer fills it in
+    this.#unsent = unsent;
+    this.#pacingTicket = ticket;
     void this.#inOrder(async () => {
-      // `pace` is the queue that runs share. `enter` waits for this append's turn, and `leave` frees that turn.
       const { pace } = this.#heldRun;
-      // If `#ticket` has changed, `#stopPacing` has ended the pacing before this append got its turn.
-      if (ticket && ticket === this.#ticket) await pace.enter(ticket);
-      if (this.#waiting === waiting) this.#waiting = this.#ticket = undefined;
+      const isStillPaced = ticket && ticket === this.#pacingTicket;
+      if (isStillPaced) await pace.enter(ticket);
+      if (this.#unsent === unsent) {
+        this.#unsent = undefined;
+        this.#pacingTicket = undefined;
+      }
       try {
-        await this.#send(waiting);
+        await sendLiveEvents(this.#heldRun, unsent);
       } finally {
         if (ticket) pace.leave(ticket);
       }
     });
   }
 
+  /** Lets no further event join the append that waits, because another append is queued behind it. */
+  #sealLiveAppend() {
+    this.#stopPacing();
+    this.#unsent = undefined;
+  }
+
   /**
    * Ends the pacing of the waiting text, because something else waits for it. It then overtakes the text of other runs.
    */
   #stopPacing() {
-    if (this.#ticket) this.#heldRun.pace.leave(this.#ticket);
-    this.#ticket = undefined;
+    if (this.#pacingTicket) this.#heldRun.pace.leave(this.#pacingTicket);
+    this.#pacingTicket = undefined;
   }
 
   /**
@@ -225,20 +175,19 @@ export class Outbox {
    * @param {() => string[]} events is called when the earlier events are in the log
    */
   store(events) {
-    const begins = this.#takeDeferred();
-    this.#stopPacing();
-    this.#waiting = undefined;
+    const begins = this.#deferred.take();
+    this.#sealLiveAppend();
     return this.#inOrder(async () => {
       try {
         const checkedEvents = checkOneAppend(events());
         // The deferred start records share this append if they fit. Otherwise they go first, in their own append.
         if (begins.length > 0 && !fitTogether([...begins, ...checkedEvents]))
-          await this.#send(this.#asLive(begins.splice(0)));
+          await sendLiveEvents(this.#heldRun, this.#asLive(begins.splice(0)));
         await this.#heldRun.appendWhole([...begins, ...checkedEvents]);
-        this.#beginsInFlight -= begins.length;
+        this.#deferred.markStored(begins.length);
       } catch (error) {
         // The steps have begun all the same, so send their start records alone.
-        if (!this.#heldRun.signal.aborted) await this.#send(this.#asLive(begins));
+        if (!this.#heldRun.signal.aborted) await sendLiveEvents(this.#heldRun, this.#asLive(begins));
         throw error;
       }
     });
@@ -250,8 +199,7 @@ export class Outbox {
    */
   storeUnchecked(events) {
     this.#streamDeferred();
-    this.#stopPacing();
-    this.#waiting = undefined;
+    this.#sealLiveAppend();
     return this.#inOrder(async () => this.#heldRun.appendWhole(await events()));
   }
 
@@ -268,52 +216,4 @@ export class Outbox {
     this.#queueEnd = done.catch(() => {}); // a refusal reaches its step, and any other error stops the held run
     return done;
   }
-
-  /**
-   * Appends live events. If the log refuses one, it drops all further events of that source, and sends the others
-   * again.
-   * @param {LiveEvent[]} liveEvents
-   */
-  async #send(liveEvents) {
-    let rest = liveEvents.map((live) => ({
-      ...live,
-      event: typeof live.event === "string" ? live.event : serializeEvent(live.event),
-    }));
-    for (;;) {
-      rest = rest.filter(({ source }) => !source.refused);
-      if (rest.length === 0) return;
-      const [batch] = splitIntoBatches(rest.map(({ event }) => event));
-      try {
-        await this.#heldRun.appendWhole(batch);
-        for (const { onStored } of rest.splice(0, batch.length)) onStored?.();
-      } catch (error) {
-        if (!isRefusedEvent(error)) throw error;
-        // A proxy does not say which event it rejects. Blame the first that is not a start record, because those are
-        // small.
-        const index = error.problem?.index ?? rest.slice(0, batch.length).findIndex(({ isBegin }) => !isBegin);
-        rest[Math.max(index, 0)].source.refused = error;
-      }
-    }
-  }
 }
-
-/**
- * Divides a text into deltas. It keeps surrogate pairs together.
- * @param {string} text
- */
-function partsOf(text) {
-  const parts = [];
-  let start = 0;
-  while (start < text.length) {
-    let end = start + maxDeltaChars;
-    const splitsPair = (text.codePointAt(end - 1) ?? 0) > 0xffff;
-    if (splitsPair) end--;
-    parts.push(text.slice(start, end));
-    start = end;
-  }
-  return parts;
-}
-
-/** @param {string[]} events */
-const fitTogether = (events) =>
-  events.length <= maxSharedEvents && events.reduce((chars, event) => chars + event.length, 0) <= maxSharedChars;

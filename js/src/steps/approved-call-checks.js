@@ -24,6 +24,8 @@ import { warnOnce } from "../warnings.js";
  * @property {boolean} isClosed whether the conversation lacks the call, or has a denial as its result
  */
 
+/** @typedef {Parameters<typeof resolutionOf>[1]} ResumingRun its `resume` has the decisions */
+
 /**
  * Returns the value of a call's arguments, or their text if that is not JSON.
  * @param {string} args
@@ -63,52 +65,27 @@ export class ApprovedCalls {
   /**
    * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
    * @param {History} history
-   * @param {Parameters<typeof resolutionOf>[1]} run
+   * @param {ResumingRun} run
    * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework says which
    *   interrupts are approval requests, and which decisions approve
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
-    // `run.resume` has the decisions of this run. This finds an approval whose interrupt is not among the entries.
-    const approvalMissingFrom = (/** @type {Json[]} */ entries) =>
-      run.resume.find(
-        ({ interruptId, status, payload }) =>
-          status === "resolved" && isYes(payload) && !entries.some((entry) => entry.interruptId === interruptId),
-      );
-    if (approvalMissingFrom(interrupts)) {
+    if (approvalMissingFrom(interrupts, run, isYes)) {
       // The history has only the branch of the run. The interrupt can be in another branch of the thread.
       const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#requestOptions);
-      const outdated = approvalMissingFrom(thread.interrupts);
+      const outdated = approvalMissingFrom(thread.interrupts, run, isYes);
       if (outdated) throw this.#fail(outdatedApproval(outdated.interruptId));
     }
 
     /** @type {ApprovedCall[]} */
     const approved = [];
     for (const entry of interrupts) {
-      const { interrupt, toolCall } = entry;
-      // `resolutionOf` finds this run's decision on the interrupt.
       const { payload } = resolutionOf(entry, run) ?? {};
-      // Skip the interrupts that are not approval requests for a tool call, and the requests that were denied.
-      if (!toolCall || !isRequest(interrupt) || denies(payload)) continue;
-
-      // Skip a call whose tool has run already. A result with `denied` is only a denial: no tool has run for it.
-      const call = callIn(messages, interrupt.toolCallId);
-      const id = call?.id ?? interrupt.toolCallId;
-      const result = messages.findLast(({ toolCallId }) => toolCallId === id);
-      const hasRun = result && !result.metadata?.denied;
-      if (hasRun) continue;
-
-      // The payload is not an explicit denial, but this framework does not read it as an approval either.
-      if (!isYes(payload)) {
-        warnOnce(
-          'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
-        );
-        continue;
-      }
-      const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
-      const logged = allCalls.filter((other) => other.id === id).map((other) => other.function);
-      const isClosed = !call || result !== undefined;
-      approved.push({ ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed });
+      const isApprovalRequest = entry.toolCall && isRequest(entry.interrupt);
+      if (!isApprovalRequest || denies(payload)) continue;
+      const call = callToExecute(messages, entry, payload, isYes);
+      if (call) approved.push(call);
     }
     return approved;
   }
@@ -207,4 +184,45 @@ export class ApprovedCalls {
   get #requestOptions() {
     return { signal: this.#heldRun.signal, patienceMs: Infinity };
   }
+}
+
+/**
+ * Returns an approval of the run whose interrupt is not in a list.
+ * @param {Json[]} interrupts
+ * @param {ResumingRun} run
+ * @param {(payload: any) => boolean} isYes
+ */
+function approvalMissingFrom(interrupts, run, isYes) {
+  return run.resume.find(
+    ({ interruptId, status, payload }) =>
+      status === "resolved" && isYes(payload) && !interrupts.some((entry) => entry.interruptId === interruptId),
+  );
+}
+
+/**
+ * Returns the tool call of an approval request that was not denied, unless its tool has run already.
+ * @param {History["messages"]} messages
+ * @param {Json} request the entry of the interrupt in the history
+ * @param {any} payload of the decision
+ * @param {(payload: any) => boolean} isYes
+ * @returns {ApprovedCall | undefined}
+ */
+function callToExecute(messages, { interrupt, toolCall }, payload, isYes) {
+  const call = callIn(messages, interrupt.toolCallId);
+  const id = call?.id ?? interrupt.toolCallId;
+  const result = messages.findLast(({ toolCallId }) => toolCallId === id);
+  const hasRun = result && !result.metadata?.denied;
+  if (hasRun) return undefined;
+
+      // The payload is not an explicit denial, but this framework does not read it as an approval either.
+      if (!isYes(payload)) {
+        warnOnce(
+          'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
+        );
+        return undefined;
+      }
+      const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
+      const logged = allCalls.filter((candidate) => candidate.id === id).map((match) => match.function);
+      const isClosed = !call || result !== undefined;
+  return { ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed };
 }

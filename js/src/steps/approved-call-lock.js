@@ -2,7 +2,7 @@
 // loops of its framework in one run. Each loop gets the conversation as it was when the run began, and so sees the
 // approved call without a result. Only the first loop may execute the call. This file gives its outcome to the others.
 import { outcomeOf } from "../records/step-outcome.js";
-import { escaped } from "./scope.js";
+import { escaped } from "./step-names.js";
 /** @import { Scope, Steps } from "../types.js" */
 
 /**

@@ -113,15 +113,24 @@ export function callOf(input, options) {
  * @returns {Awaited}
  */
 export function deferOf(input, options) {
-  const misplaced = options === undefined && /** @type {any} */ (input)?.on;
-  if (Array.isArray(misplaced) && endStatuses.includes(misplaced[0]))
+  if (options === undefined && looksLikeDeferOptions(input))
     throw new TypeError("defer: give the options as the third argument, after the input");
-  const { on: given, ...others } = optionsOf("defer", "the third argument of defer", options ?? {});
-  const on = given ?? undefined;
-  const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
-  if (on !== undefined && !isList) throw optionError("on", `a list with one or more of ${listOf(endStatuses)}`, on);
-  return { call: { ...childOf("defer", input, others), defer: { on: on && [...new Set(on)] } } };
+  const { on, ...others } = optionsOf("defer", "the third argument of defer", options ?? {});
+  if (!isAbsent(on) && !isStatusList(on))
+    throw optionError("on", `a list with one or more of ${listOf(endStatuses)}`, on);
+  const child = childOf("defer", input, others);
+  return { call: { ...child, defer: { on: isAbsent(on) ? undefined : [...new Set(/** @type {string[]} */ (on))] } } };
 }
+
+/** @param {any} input */
+function looksLikeDeferOptions(input) {
+  const on = input?.on;
+  return Array.isArray(on) && endStatuses.includes(on[0]);
+}
+
+/** @param {unknown} value */
+const isStatusList = (value) =>
+  Array.isArray(value) && value.length > 0 && value.every((status) => endStatuses.includes(status));
 
 /**
  * Checks what `call` and `defer` share. It copies the input, because the agent may change it before it is sent.

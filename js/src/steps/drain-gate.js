@@ -63,6 +63,6 @@ export class DrainGate {
    * @param {Task} task
    */
   #isAwaited({ name, doubtful }) {
-    return [...this.#running].some((other) => doubtful || other.pulled || name.startsWith(`${other.name}/`));
+    return [...this.#running].some((step) => doubtful || step.pulled || name.startsWith(`${step.name}/`));
   }
 }

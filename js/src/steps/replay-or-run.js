@@ -7,39 +7,16 @@
 //
 // A `task` is one call of a step, and its `scope` is the calling code: the agent, or the function of another step.
 // `scope.past` has the step records of earlier hosts, and `scope.order` makes results reach that code in the order of
-// the log. `Parts` (execution.js) has the objects that all steps of the run share, such as `outbox`, its queue of
-// appends.
+// the log.
 import { firstRunOf } from "../cluster/history.js";
 import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
 import { outcomeOf, storeCopy, storeInterruption } from "../records/step-outcome.js";
 import { Abandoned } from "./errors.js";
+import { StepRunner } from "./step-runner.js";
+import { WaitSteps } from "./wait-steps.js";
 /** @import { EarlierStep } from "../records/steps-of-earlier-resumes.js" */
-/** @import { Attempt, Finished, Parts, Scope, Usage } from "../types.js" */
-/** @import { Awaited } from "./wait-steps.js" */
-
-/**
- * @typedef {Object} Call one call of a step. Together with the step's name and tool call, it is a `Task`
- * @property {Scope} scope the code that has called it: the agent, or the function of another step
- * @property {(attempt: Attempt) => unknown} [work] its function
- * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for
- * @property {boolean} repeat whether it runs again after a crash has cut it off
- * @property {import("./retry.js").Retry} [retry]
- * @property {number} [timeoutMs] of each attempt
- * @property {AbortSignal} [endsWith] the attempt times out when this aborts
- * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
- * @property {boolean} [streams] code outside it sees its progress
- * @property {() => void} [onAbandoned] says that the step will never return
- * @property {boolean} [pulled] it only advances while code outside it reads its stream, and that code can call steps
- * @property {boolean} [doubtful] the runtime cannot tell whether it was called inside another step
- * @property {string} [callId] of a tool
- * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
- * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/lost-race-detection.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
- *   finds out whether any code still awaits the inbox, or whether it has lost a race
- * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
- * @typedef {import("../records/step-outcome.js").Subject & Call} Task
- */
+/** @import { Finished, Parts, Task } from "../types.js" */
 
 /**
  * @typedef {Object} Start the starting point of a step that has no outcome in this run
@@ -53,13 +30,14 @@ import { Abandoned } from "./errors.js";
 /** Decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
 export class StepPerformer {
   #parts;
+  #runner;
+  #waitSteps;
 
-  /**
-   * @param {Parts & { runner: import("./step-runner.js").StepRunner, waiter: import("./wait-steps.js").WaitSteps }}
-   *   parts
-   */
+  /** @param {Parts} parts */
   constructor(parts) {
     this.#parts = parts;
+    this.#runner = new StepRunner(parts);
+    this.#waitSteps = new WaitSteps(parts);
   }
 
   /**
@@ -69,7 +47,7 @@ export class StepPerformer {
    */
   async perform(task, beginFields) {
     const { name, scope, awaited } = task;
-    const { drainGate, heldRun, slot, runner, waiter } = this.#parts;
+    const { drainGate, heldRun, slot } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierStepOf(task);
     await scope.order.replayed();
@@ -87,9 +65,9 @@ export class StepPerformer {
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#inheritOutcome(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
-    // `drainGate` decides whether a step may still begin, because the host may be shutting down.
-    if (awaited) return outcomeOf(await drainGate.admit(task, () => waiter.perform(task, awaited, start)), task);
-    return runner.perform(task, start);
+    if (!awaited) return this.#runner.perform(task, start);
+    const record = await drainGate.admit(task, () => this.#waitSteps.perform(task, awaited, start));
+    return outcomeOf(record, task);
   }
 
   /**
@@ -141,10 +119,7 @@ export class StepPerformer {
   #startOf({ name, scope, callId, repeat }, earlier, beginFields) {
     // Only tools and steps with `repeat: false` continue an earlier step. Other steps run again, but keep its key.
     const continued = callId !== undefined || !repeat ? earlier : undefined;
-    // If the outer step continues a step of an earlier run, this step continues the inner step with the same name
-    // there.
-    const outer = scope.outer?.origin;
-    const origin = outer ? { runId: outer.runId, name: `${outer.name}/${name.slice(scope.prefix.length)}` } : continued;
+    const origin = originInOuterStep(scope, name) ?? continued;
     // The idempotency key comes from the run and the name under which the step first began, so it stays the same.
     const first = origin ?? earlier ?? { runId: firstRunOf(this.#parts.heldRun), name };
     return {
@@ -192,21 +167,47 @@ export class StepPerformer {
    * @param {Finished} record
    */
   #restoreOutcome(task, record) {
-    const { scope, watch } = task;
-    const { journal, halt } = this.#parts;
+    const { scope } = task;
     for (const note of record.notes ?? []) scope.note(note);
-    if (record.context && watch) {
-      const hasFinished = (/** @type {string} */ name) =>
-        (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined;
-      // A later step could depend on these changes. So if they cannot be restored, `halt` fails the run.
-      const error = watch.context.restore(watch.tool, record.context, hasFinished);
-      if (error) halt.abort(error);
-    }
+    this.#restoreContextChanges(task, record);
     scope.throwIfStopped();
     const value = outcomeOf(record, task);
-    // Older versions stored no `tookMs`, and had the tokens only inside the result.
-    if (record.tookMs === undefined && !record.retried)
+    if (isOfOlderVersion(record)) {
       for (const usage of task.usageOf?.(value) ?? []) scope.note({ usage });
+    }
     return value;
   }
+
+  /**
+   * Applies the recorded changes of a framework's context object. A later step could depend on them, so the run fails
+   * if that is not possible.
+   * @param {Task} task
+   * @param {Finished} record
+   */
+  #restoreContextChanges({ scope, watch }, record) {
+    if (!record.context || !watch) return;
+    const { journal, halt } = this.#parts;
+    const hasFinished = (/** @type {string} */ name) =>
+      (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined;
+    const error = watch.context.restore(watch.tool, record.context, hasFinished);
+    if (error) halt.abort(error);
+  }
+}
+
+/**
+ * Older versions stored no `tookMs`, and had the tokens only inside the result.
+ * @param {Finished} record
+ */
+const isOfOlderVersion = (record) => record.tookMs === undefined && !record.retried;
+
+/**
+ * If the step around this one continues a step of an earlier run, this one continues the inner step with the same name
+ * there. The function returns that inner step.
+ * @param {Task["scope"]} scope
+ * @param {string} name
+ */
+function originInOuterStep(scope, name) {
+  const outerOrigin = scope.outer?.origin;
+  if (!outerOrigin) return undefined;
+  return { runId: outerOrigin.runId, name: `${outerOrigin.name}/${name.slice(scope.prefix.length)}` };
 }

@@ -3,7 +3,8 @@
 // the text. Each summary is a step (`%summary#1`, `%summary#2`, …), so that a new host does not write it again.
 import { readSummarized } from "../cluster/history.js";
 import { summaryType } from "../events.js";
-/** @import { Attempt, HeldRun, Json, Nodes, Steps, Summarize } from "../types.js" */
+/** @import { Attempt, Json, Parts, Summarize } from "../types.js" */
+/** @import { NextSummary, StoredSummary } from "../cluster/history.js" */
 
 const prefix = "%summary#";
 
@@ -15,22 +16,23 @@ export const isOfSummary = (name) => name.startsWith(prefix);
 
 /**
  * Replays the summary steps of earlier hosts, writes the summaries that are due, and returns the short conversation.
- * @param {{ steps: Steps, nodes: Nodes, heldRun: HeldRun, resumes: boolean }} run whose steps are ready
+ * @param {Parts} parts of a run whose steps are ready
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
  */
-export async function summarize({ steps, nodes, heldRun, resumes }, { aboveChars, keepChars, write }, claimed) {
+export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars, keepChars, write }, claimed) {
   const scope = steps.scope();
-  const begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
+  const recordedSteps = steps.past.records.flatMap(stepNameIn);
   const limits = { aboveChars, keepChars };
   // No new summary begins in a run that resumes an interrupt, or after the agent has begun its own steps.
-  const mayBegin = !resumes && begun.every(isOfSummary);
-  /** @type {import("../cluster/history.js").StoredSummary | undefined} */
+  const mayBegin = !journal.resumes && recordedSteps.every(isOfSummary);
+  /** @type {StoredSummary | undefined} */
   let newest;
-  for (let n = 1; ; n++) {
-    /** @type {import("../cluster/history.js").NextSummary | undefined} */
+  for (let number = 1; ; number++) {
+    const name = prefix + number;
+    /** @type {NextSummary | undefined} */
     let due;
-    if (!begun.includes(prefix + n)) {
+    if (!recordedSteps.includes(name)) {
       if (claimed && !newest) return claimed;
       // `keep` stops the host from releasing the run as idle during this request.
       const { messages, nextSummary } = await steps.keep(() =>
@@ -43,17 +45,30 @@ export async function summarize({ steps, nodes, heldRun, resumes }, { aboveChars
       due ??= (await readSummarized(nodes, heldRun, newest, limits)).nextSummary;
       if (!due) return null; // an earlier host with a lower limit began this step, but none is due here
       const text = await write(/** @type {any[]} */ (due.messages), step);
-      const messageId = crypto.randomUUID();
-      if (typeof text !== "string" || text.trim() === "")
-        throw new TypeError("runlog: summarize.write must return a text that is not empty");
-      step.emit({
-        type: "ACTIVITY_SNAPSHOT",
-        messageId,
-        activityType: summaryType,
-        content: { text, before: due.before },
-      });
-      return { runId: heldRun.runId, messageId };
+      return { runId: heldRun.runId, messageId: emitSummary(step, text, due) };
     };
-    newest = (await steps.perform({ scope, name: prefix + n, work, repeat: true })) ?? newest;
+    newest = (await steps.perform({ scope, name, work, repeat: true })) ?? newest;
   }
+}
+
+/** @param {{ begin?: string, step?: string }} record a start record, an outcome, or a record of no step */
+const stepNameIn = ({ begin, step }) => begin ?? step ?? [];
+
+/**
+ * Emits the event that stores a summary, and returns its message id.
+ * @param {Attempt["step"]} step
+ * @param {unknown} text what the user's function has returned
+ * @param {NextSummary} due
+ */
+function emitSummary(step, text, due) {
+  const messageId = crypto.randomUUID();
+  if (typeof text !== "string" || text.trim() === "")
+    throw new TypeError("runlog: summarize.write must return a text that is not empty");
+  step.emit({
+    type: "ACTIVITY_SNAPSHOT",
+    messageId,
+    activityType: summaryType,
+    content: { text, before: due.before },
+  });
+  return messageId;
 }

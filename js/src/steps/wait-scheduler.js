@@ -1,15 +1,15 @@
 // A step can wait for a time, for a user message in the inbox, or for the end of a child run. While the run stays on
-// its host, this file ends those waits: times with one timer, and messages and children with one long poll.
+// its host, this file ends those waits: times with one timer, and messages and children with one long poll (wait-polling.js).
 //
 // Several waits can be over at once, for example when a run wakes. The agent may race them, so they resolve in the
-// order in which they really ended. A *watched* wait is one for a message or a child, which only the cluster can
-// report.
+// order in which they really ended.
 //
 // A `task` is one call of a step. `openSteps` (open-steps.js) is told when each wait begins and ends, because it
 // releases a run in which all steps only wait.
-import { pause, turn } from "../platform/timers.js";
+import { turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
-/** @import { Clock, HeldRun, Task, Timer } from "../types.js" */
+import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
+/** @import { HeldRun, Task, Timer } from "../types.js" */
 /** @import { Child } from "./child-calls.js" */
 
 /**
@@ -18,15 +18,19 @@ import { Abandoned } from "./errors.js";
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
  * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
- * @typedef {{ at: number, message?: boolean, child?: Child }} End when and why a wait has ended. An `at` of 0 sorts
- *   first
+ */
+
+/**
+ * @typedef {Object} End when and why a wait has ended. Without `message` and `child`, its time has come
+ * @property {number} at a time of the run's clock, or 0 to resolve before all others
+ * @property {boolean} [message]
+ * @property {Child} [child]
+ */
+
+/**
  * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait
  */
 
-/** How long one request waits for a message or a child. Proxies often end a request after 30 s. */
-const waitMs = 5000;
-/** Changes within this time share one request. A run that is released at once needs none. */
-const gatherMs = 10;
 /** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
 const rereadMs = 10_000;
 
@@ -38,23 +42,19 @@ export class Waits {
   /** @type {Set<OpenWait>} */
   #open = new Set();
   /**
-   * The waits that are over, and that `#handOver` has not resolved yet.
+   * The waits that are over, and that `#resolveInOrder` has not resolved yet.
    * @type {Array<OpenWait & { end: End }>}
    */
-  #over = [];
+  #unresolved = [];
   /**
    * The open requests that check whether a wait is over. See `look`.
    * @type {Set<Promise<unknown>>}
    */
-  #checks = new Set();
+  #openChecks = new Set();
   /** @type {Timer | undefined} */
   #timer;
   #timerAt = Infinity;
-  /**
-   * Controls the long poll. It aborts when the set of watched waits changes.
-   * @type {AbortController | undefined}
-   */
-  #longPoll;
+  #poller;
 
   /**
    * @param {HeldRun} heldRun
@@ -66,6 +66,11 @@ export class Waits {
     this.#heldRun = heldRun;
     this.#openSteps = openSteps;
     this.#slot = slot;
+    this.#poller = new WaitPoller(
+      heldRun,
+      () => this.open.filter(needsPolling),
+      (response) => this.#endReportedWaits(response),
+    );
     halt.signal.addEventListener("abort", () => this.abandon(), { once: true });
   }
 
@@ -98,7 +103,7 @@ export class Waits {
       this.#open.add(open);
       this.#openSteps.beginWait(task, wait);
       if (until < this.#timerAt) this.#setTimer(until);
-      if (isWatched(open)) this.#watchAgain();
+      if (needsPolling(open.wait)) this.#poller.restart();
     });
   }
 
@@ -109,8 +114,8 @@ export class Waits {
    * @param {Promise<T>} check
    */
   look(check) {
-    this.#checks.add(check);
-    return check.finally(() => this.#checks.delete(check));
+    this.#openChecks.add(check);
+    return check.finally(() => this.#openChecks.delete(check));
   }
 
   /**
@@ -134,7 +139,7 @@ export class Waits {
 
   /** @param {OpenWait} open */
   #close(open) {
-    if (this.#open.delete(open) && isWatched(open)) this.#watchAgain();
+    if (this.#open.delete(open) && needsPolling(open.wait)) this.#poller.restart();
     this.#openSteps.endWait(open.task);
   }
 
@@ -144,33 +149,32 @@ export class Waits {
    */
   #end(open, end) {
     this.#close(open);
-    this.#over.push({ ...open, end });
-    // The first wait that is over starts the hand-over. Those that end meanwhile join it.
-    if (this.#over.length === 1) void this.#handOver();
+    this.#unresolved.push({ ...open, end });
+    // The first wait that is over starts a batch. Those that end meanwhile join it.
+    if (this.#unresolved.length === 1) void this.#resolveInOrder();
   }
 
   /** Resolves the waits that are over, in the order in which they have ended. */
-  async #handOver() {
+  async #resolveInOrder() {
     await turn();
     // An open request may show that another wait has ended earlier.
-    await Promise.allSettled(this.#checks);
-    // A wait has ended by its time. A message or the end of a child may have come before that time, so poll once.
-    if (this.#over.some(({ end }) => !end.child && !end.message)) await this.lookAtWatched();
+    await Promise.allSettled(this.#openChecks);
+    // A message or the end of a child may have come before a deadline that has passed.
+    const hasPassedDeadline = this.#unresolved.some(({ end }) => !end.child && !end.message);
+    if (hasPassedDeadline) await this.lookAtWatched();
     await turn();
     // The run may have given up its concurrency slot for its children. The agent continues only with a slot.
     await this.#slot.take();
-    for (const { task, end, resolve, reject } of this.#over.splice(0).sort((a, b) => a.end.at - b.end.at)) {
+    const earliestFirst = this.#unresolved.splice(0).sort((a, b) => a.end.at - b.end.at);
+    for (const { task, end, resolve, reject } of earliestFirst) {
       if (isDropped(task)) reject(whyDropped(task));
       else resolve(end);
     }
   }
 
-  /**
-   * Polls for messages and children once, before a timeout wins against them. The long poll may hang at a dead node.
-   */
-  async lookAtWatched() {
-    const watched = [...this.#open].filter(isWatched);
-    if (watched.length > 0) await this.#pollCluster(watched, 0).catch((error) => this.#heldRun.stop(error));
+  /** Polls for messages and children once, before a timeout wins against them. */
+  lookAtWatched() {
+    return this.#poller.pollOnce();
   }
 
   /** Ends the waits whose time has come, and sets the timer for the next one. */
@@ -193,51 +197,8 @@ export class Waits {
       this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#heldRun.clock.now(), rereadMs));
   }
 
-  /** Starts or restarts the long poll, after the set of watched waits has changed. */
-  #watchAgain() {
-    if (this.#longPoll?.signal.aborted) return; // the next request is planned
-    // The abort makes the loop in `#watch` send a new request, with the current waits.
-    if (this.#longPoll) return this.#longPoll.abort();
-    this.#watch().catch((error) => this.#heldRun.stop(error));
-  }
-
-  /** Keeps a request open while a step waits for a message or a child. */
-  async #watch() {
-    for (;;) {
-      // An aborted controller tells `#watchAgain` that the next request is planned.
-      this.#longPoll = new AbortController();
-      this.#longPoll.abort();
-      await pause(gatherMs);
-      const watched = [...this.#open].filter(isWatched);
-      if (watched.length === 0) {
-        this.#longPoll = undefined;
-        return;
-      }
-      this.#longPoll = new AbortController();
-      const { signal } = this.#longPoll;
-      try {
-        await this.#pollCluster(watched, waitMs, signal);
-      } catch (error) {
-        if (!signal.aborted) throw error;
-      }
-    }
-  }
-
-  /**
-   * Ends the waits that the cluster reports as over.
-   * @param {OpenWait[]} watched
-   * @param {number} waitMs
-   * @param {AbortSignal} [signal]
-   */
-  async #pollCluster(watched, waitMs, signal) {
-    const json = {
-      message: watched.some(({ wait }) => wait.message),
-      calls: watched.map(({ wait }) => wait.call).filter(Boolean),
-      waitMs,
-    };
-    /** @type {{ message?: boolean, calls?: Child[] }} */
-    // `heldMs` and `polls` tell the client that this is a long poll, so that the node's silence is no timeout.
-    const { message, calls } = await this.#heldRun.request("/wait", { json, signal, heldMs: waitMs, polls: true });
+  /** @param {import("./wait-polling.js").PollResponse} response */
+  #endReportedWaits({ message, calls }) {
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {
       const child = children.get(open.wait.call ?? "");
@@ -249,13 +210,6 @@ export class Waits {
 }
 
 /**
- * Returns the end of the wait for a child that has ended.
- * @param {Child} child
- * @param {Clock} clock
- */
-export const endOf = (child, clock) => ({ at: child.endedAt ? clock.fromLog(child.endedAt) : 0, child });
-
-/**
  * Reports whether a step stops waiting, because the agent or the step that has called it has stopped or ended.
  * @param {Task} task
  */
@@ -263,6 +217,3 @@ const isDropped = (task) => task.scope.isStopped || task.scope.abandons(task);
 
 /** @param {Task} task */
 const whyDropped = ({ scope }) => (scope.isStopped ? scope.stopReason : new Abandoned());
-
-/** @param {OpenWait} open */
-const isWatched = ({ wait }) => wait.message === true || wait.call !== undefined;

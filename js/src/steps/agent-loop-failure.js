@@ -1,0 +1,97 @@
+// A timeout, a signal or an error can end a framework's agent loop between two steps, and the agent may catch that error
+// and continue. A new host must then fail at the same point, and not call the model again. So the loop stores that it has
+// *given up*: a failed step with the name of its next model call, such as `model#3`. Only a retry of the run makes that
+// model call. This file writes that step, and finds it on a new host.
+import { blame, causeIn, standInFor } from "../records/failures.js";
+import { StepFailed, textOf } from "./errors.js";
+/** @import { Attempt, Scope } from "../types.js" */
+
+export class LoopFailure {
+  #scope;
+  /** The prefix of the error in the step that gives up. */
+  #errorPrefix;
+  /**
+   * The error with which the loop gave up on an earlier host, once this host has come to that point.
+   * @type {Error | undefined}
+   */
+  #earlierError;
+  /** Whether this host has called the step that stores `#earlierError`. */
+  #isReplayed = false;
+  /**
+   * The last model call. The step that gives up repeats its error.
+   * @type {Attempt | undefined}
+   */
+  lastModelAttempt;
+
+  /**
+   * @param {Scope} scope the code that runs the loop: the agent, or the function of a step
+   * @param {string} framework its name in stored records
+   */
+  constructor(scope, framework) {
+    this.#scope = scope;
+    this.#errorPrefix = `${framework} has given up: `;
+  }
+
+  /** Returns the error that an earlier host has stored instead of the next model call, if the loop gave up there. */
+  storedError() {
+    const record = this.#scope.past.recordOf(this.#scope.nextName("model"));
+    const { error, cause, stack, value } = record ?? {};
+    // Older versions have stored the text as a value, and then as an error without a cause.
+    const text = error?.startsWith(this.#errorPrefix)
+      ? error.slice(this.#errorPrefix.length)
+      : /** @type {any} */ (value)?.gaveUp;
+    if (typeof text !== "string") return undefined;
+    return standInFor(cause ?? causeIn(text), stack);
+  }
+
+  /** Checks whether this host has come to the point where an earlier one gave up. If so, it returns the error. */
+  detect() {
+    this.#earlierError ??= this.storedError();
+    return this.#earlierError;
+  }
+
+  throwIfDetected() {
+    if (this.#earlierError) throw this.#earlierError;
+  }
+
+  /**
+   * Records that this host has replayed the step that gives up, so that it is not called a second time.
+   * @param {Error} error
+   * @param {string} stepName
+   */
+  markReplayed(error, stepName) {
+    this.#earlierError = blame(error, stepName);
+    this.#isReplayed = true;
+  }
+
+  /**
+   * Stores or replays the step that gives up, and returns the error for the agent.
+   * @param {unknown} error
+   * @param {Set<Promise<unknown>>} runningSteps of the loop. They end first
+   */
+  async store(error, runningSteps) {
+    const scope = this.#scope;
+    scope.throwIfStopped();
+    await Promise.all(runningSteps);
+    if (this.#isReplayed) return this.#earlierError;
+    // An older version stored no such step. If the records continue without it (`isBehind`), adding it would make the
+    // run diverge.
+    if (scope.order.isBehind && !this.storedError()) return error;
+    const name = scope.nextName("model");
+    const failure = new StepFailed(this.#errorPrefix + textOf(error), { cause: error });
+    await scope
+      .step("model", (attempt) => {
+        // `mark` names the attachments of the last prompt. Later runs read it to find those that the provider rejects.
+        attempt.mark = this.lastModelAttempt?.mark;
+        return Promise.reject(failure);
+      })
+      .catch(ignoreStepFailure);
+    return blame(this.#earlierError ?? error, name);
+  }
+}
+
+/**
+ * A `catch` handler that passes on every error except the failure of a step.
+ * @param {unknown} error
+ */
+export const ignoreStepFailure = (error) => error instanceof StepFailed || Promise.reject(error);

@@ -1,0 +1,62 @@
+// `run.changed(name)` lets a program change its steps while older runs are still open, like `patched` in Temporal. It
+// reports whether the calling code takes the new path. That code takes the old path if an earlier host has come past
+// this point without calling `changed`. The choice of the new path is stored as a *marker* step.
+import { turn } from "../platform/timers.js";
+import { escaped } from "./step-names.js";
+/** @import { Scope, Steps } from "../types.js" */
+
+/** Decides each change once for a scope, which is the agent or the function of a step. */
+export class CodeChanges {
+  #steps;
+  #scope;
+  /**
+   * Whether the scope takes the new path, by the name of the marker.
+   * @type {Map<string, Promise<boolean>>}
+   */
+  #results = new Map();
+
+  /**
+   * @param {Steps} steps
+   * @param {Scope} scope
+   */
+  constructor(steps, scope) {
+    this.#steps = steps;
+    this.#scope = scope;
+  }
+
+  /** @param {string} change */
+  takesNewPath(change) {
+    const marker = `${this.#scope.prefix}%changed:${escaped(change)}#1`;
+    let result = this.#results.get(marker);
+    if (!result) {
+      result = this.#scope.ready().then(() => this.#choosePath(marker));
+      // The run must not end before the marker is stored.
+      void this.#steps.track(result);
+      this.#results.set(marker, result);
+    }
+    return result;
+  }
+
+  /** @param {string} marker */
+  #choosePath(marker) {
+    if (this.#fitsNewPath(marker)) return this.#storeMarker(marker);
+    // Waiting would let other results overtake this one, unless the replay itself waits for a recorded call.
+    if (!this.#scope.order.isCallDue) return false;
+    // A parallel branch may still make that call in this turn of the event loop.
+    return turn().then(() => (this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false));
+  }
+
+  /** @param {string} marker */
+  #fitsNewPath(marker) {
+    const scope = this.#scope;
+    const wasTakenByEarlierHost = scope.past.attemptsOf(marker) > 0;
+    if (wasTakenByEarlierHost) return true;
+    const hasRepeatedAllCalls = !scope.order.isBehind || scope.order.missing === undefined;
+    return hasRepeatedAllCalls;
+  }
+
+  /** @param {string} marker */
+  #storeMarker(marker) {
+    return this.#steps.perform({ scope: this.#scope, name: marker, work: () => true, repeat: true });
+  }
+}

@@ -1,0 +1,86 @@
+// The step `inbox` returns the user messages that are queued behind the run. If none is queued, it waits for one, until
+// its deadline or until its AbortSignal aborts.
+//
+// An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. If the agent has passed
+// no AbortSignal to say so, `task.audience` (lost-race-detection.js) finds out whether any code still awaits the inbox.
+import { stepRecord } from "../events.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
+import { Inbox } from "./inbox.js";
+/** @import { Parts, Task } from "../types.js" */
+/** @import { StoreOutcome } from "./wait-steps.js" */
+
+export class InboxStep {
+  #parts;
+  #store;
+  #inbox;
+
+  /**
+   * @param {Parts} parts
+   * @param {StoreOutcome} store
+   */
+  constructor(parts, store) {
+    this.#parts = parts;
+    this.#store = store;
+    this.#inbox = new Inbox(parts.heldRun, parts.outbox);
+  }
+
+  /**
+   * Returns the stored record of the step, with the messages or an empty list. It rejects if the signal has aborted.
+   * @param {Task} task
+   * @param {number | undefined} until the deadline. Without one, the step does not wait
+   */
+  async perform(task, until) {
+    const { outbox, waits } = this.#parts;
+    const { name, scope, audience } = task;
+    while (!isAborted(task)) {
+      // A queued message must win a race against a later timeout. So `look` holds back other waits meanwhile.
+      const inputs = await waits.look(this.#inbox.take(task));
+      if (inputs?.length) {
+        await scope.order.live(); // `take` has stored the record, and earlier results reach the agent first
+        return { step: name, value: inputs };
+      }
+      if (until === undefined || isAborted(task) || hasWonRace(audience)) break;
+
+      const isQueuedButNotAwaited = !inputs;
+      // The agent may have begun to await the inbox again during the request.
+      if (isQueuedButNotAwaited && audience?.hasChanged) continue;
+      const end = await this.#waitForChange(task, audience, until, isQueuedButNotAwaited);
+      if (!end.message) break;
+    }
+
+    // Once the empty result is on its way to the log (`isDecided`), a later abort is ignored.
+    task.isDecided = !isAborted(task);
+    if (task.isDecided) return this.#store(task, { value: [] });
+    scope.throwIfStopped();
+    await outbox.join(serializeEvent(stepRecord({ cancelled: name })));
+    throw task.awaited?.signal?.reason;
+  }
+
+  /**
+   * Waits for the deadline, or for a reason to read the inbox again. In that case, the result has `message`.
+   * @param {Task} task
+   * @param {Task["audience"]} audience
+   * @param {number} until
+   * @param {boolean} isQueuedButNotAwaited the queued messages would end a wait for a message at once. So this waits
+   *   until the agent awaits the inbox again
+   */
+  #waitForChange(task, audience, until, isQueuedButNotAwaited) {
+    const { waits } = this.#parts;
+    if (audience) {
+      audience.onChange = () => {
+        if (isQueuedButNotAwaited) waits.wake(task);
+      };
+    }
+    return waits.wait(task, isQueuedButNotAwaited ? { until, unheard: true } : { until, message: true });
+  }
+}
+
+/** @param {Task} task */
+const isAborted = ({ awaited }) => awaited?.signal?.aborted;
+
+/**
+ * An inbox can win its race, and then fail to store the messages, for example because they were cancelled. No other
+ * step can end that race any more, so the inbox must return without waiting.
+ * @param {Task["audience"]} audience
+ */
+const hasWonRace = (audience) => audience?.hasWon;

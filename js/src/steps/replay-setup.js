@@ -1,0 +1,47 @@
+// On a new host, the steps of a scope (the agent, or the function of a step) must return in their recorded order.
+// `ReplayOrder` enforces that. This file creates one for a scope, with its warnings and its exemptions for old records.
+import { ReplayOrder } from "../records/replay-order.js";
+import { reorderedText, withoutNumber } from "../records/same-name-warning.js";
+import { warnOnce } from "../warnings.js";
+import { checkReplay } from "./slow-replay-warning.js";
+import { escaped } from "./step-names.js";
+/** @import { Parts, Scope } from "../types.js" */
+
+/**
+ * @param {Parts} parts
+ * @param {Scope} scope
+ * @param {number} entered when this host entered the scope, as `performance.now` gives it
+ */
+export function createReplayOrder({ heldRun, journal, halt }, scope, entered) {
+  const { past, prefix } = scope;
+  const { runId, test } = heldRun;
+  const localName = (/** @type {string} */ step) => step.slice(prefix.length);
+  const warnIfSlow = () => checkReplay(runId, past.size, performance.now() - journal.firstPageAt);
+  const warnOfReordering = (/** @type {string} */ step) =>
+    warnOnce(`run ${runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(localName(step))}`);
+  const isAgentScope = !scope.outer;
+
+  return new ReplayOrder(past.recordsIn(prefix), {
+    scope,
+    halt,
+    entered,
+    mayOmit: (step) => isObsoleteStep(journal, localName(step)),
+    test,
+    onReplayed: isAgentScope && !test ? warnIfSlow : undefined,
+    onReordered: test?.onlyReads ? undefined : warnOfReordering,
+  });
+}
+
+/**
+ * Reports whether this host need not call a recorded step. The adapters of an older version (commit 06136c83) closed
+ * the tool calls of earlier runs with the steps `result:ID` and `interrupted:ID`.
+ * @param {Parts["journal"]} journal
+ * @param {string} name of the step, without the names of the steps around it
+ */
+function isObsoleteStep({ resumes, results, calls }, name) {
+  if (!resumes && results.size === 0) return false;
+  const callId = /^(?:result|interrupted):(.*)#1$/.exec(name)?.[1];
+  if (callId === undefined) return false;
+  const isCallOfThisRun = [...calls].some((id) => escaped(id) === callId);
+  return !isCallOfThisRun;
+}

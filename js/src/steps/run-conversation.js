@@ -1,0 +1,50 @@
+// The conversation with which an agent begins. For a run that resumes an interrupt, the messages in the log are not
+// enough. The agent also needs the decisions, and the tool results of *earlier runs*: those that have resumed the same
+// interrupt, and did not finish.
+import { readInput, readRunHistory } from "../cluster/history.js";
+import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
+import { escaped } from "./step-names.js";
+/** @import { History, Json, Parts } from "../types.js" */
+
+/**
+ * Reads the messages, the interrupts and the decisions (`resume`) with which the run has begun.
+ * @param {Parts} parts
+ * @returns {Promise<History & { resume?: Json[] }>}
+ */
+export function readHistoryAndDecisions({ nodes, heldRun, journal }) {
+  return readRunHistory(nodes, heldRun, { forAdapter: true }).then(async (history) => {
+      // The decisions are in the run's input. Skip that request if the run cannot have any.
+      const mayResume = history.interrupts.length > 0 && journal.mayResume;
+      const resume = mayResume ? (await readInput(nodes, heldRun))?.resume : [];
+      return { ...history, resume };
+    });
+}
+
+/**
+ * Returns a conversation to which the tool results of earlier runs are added.
+ * @param {Parts} parts
+ * @param {Json[]} messages up to the run's user message
+ */
+export async function withEarlierResults({ steps, journal }, messages) {
+  if (!steps.used) {
+    // An agent without steps needs the journal only if a tool call of the conversation lacks its result.
+    if (!hasOpenCalls(messages)) return messages;
+    await journal.peek();
+  }
+  // Using the results of earlier runs counts as using steps.
+  if (!steps.isClosed && (steps.used || journal.earlier.results.length > 0)) await steps.ready();
+  const fromEarlierRuns = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
+  return withResults(messages, [...resultsOfOlderVersion(journal), ...fromEarlierRuns]);
+}
+
+/**
+ * An older version (commit 06136c83) gave open tool calls the result "interrupted", without running a tool step. Its
+ * model has read these results, so they stay in the conversation.
+ * @param {Parts["journal"]} journal
+ */
+function resultsOfOlderVersion(journal) {
+  const hasToolStep = (/** @type {string} */ callId) => journal.past.attemptsOf(`tool:${escaped(callId)}#1`) !== 0;
+  return [...journal.results.values()].filter(
+    ({ toolCallId, metadata }) => metadata?.interrupted && !hasToolStep(toolCallId),
+  );
+}

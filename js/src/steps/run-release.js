@@ -1,0 +1,60 @@
+// A host can give up a run before the agent has ended: after a cancel, during a drain, because the run only waits, or
+// because its code does not fit the run's step records. This file has what the host writes to the log then.
+import { jobsLevel } from "../cluster/levels.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { cancelledResult, resultEvent, stepRecord } from "../events.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
+import { reportedUsage } from "../records/terminal-event.js";
+/** @import { Parts } from "../types.js" */
+/** @import { RunningFunctions } from "./running-functions.js" */
+
+/**
+ * Returns the serialized events of the host's last append.
+ * @param {Parts} parts
+ */
+export function eventsBeforeRelease(parts) {
+  const startRecords = parts.outbox.takeUnsent();
+  const events = [...unrecordedUsage(parts.functions), ...stopEvents(parts)];
+  return [...startRecords, ...events.map(serializeEvent)];
+}
+
+/**
+ * Returns a record with the tokens of the attempts that get no record of their own.
+ * @param {RunningFunctions} functions
+ */
+function unrecordedUsage(functions) {
+  const usage = reportedUsage([...functions.unrecordedAttempts].flatMap((attempt) => attempt.usage));
+  return usage.length > 0 ? [stepRecord({ usage })] : [];
+}
+
+/**
+ * Returns the events that depend on why the host has stopped.
+ * @param {Parts} parts
+ */
+function stopEvents({ heldRun, journal, functions }) {
+  const { reason } = heldRun.signal;
+  // The running tools get results. The cluster adds such results only for the tool calls that this run has made, and
+  // not for an approved call from the interrupted run.
+  if (hasCode(reason, "cancelled"))
+    return [...functions.toolCallIds].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+  // This record keeps the next lease from counting as a takeover.
+  if (hasCode(reason, "released") && journal.clusterHasRecords)
+    return [stepRecord({ released: true, cutOff: heldRun.isCutOff || undefined })];
+  return [];
+}
+
+/**
+ * Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so.
+ * @param {Parts} parts
+ */
+export async function giveBackIfDiverged({ heldRun, halt, level }) {
+  const { reason } = halt.signal;
+    // Only a run from a claim (`served`) is assigned to another host afterwards. That host may have code that fits.
+    if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
+    if (!(await level.has(jobsLevel, heldRun.signal, Infinity))) return false;
+    // This record keeps the next lease from counting as a takeover.
+    await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);
+    if (!(await heldRun.giveBack(reason.message))) return false;
+    heldRun.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
+    return true;
+}
