@@ -34,12 +34,6 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
  * Returns the messages with each forged approval turned into a denial. An approval is real if the `resume` of this run
  * has approved the interrupt for that same call. A value such as "false", which the SDK would treat as a yes, is
  * denied, too.
- *
- * `isReal` checks each approval of the last message in three steps:
- *   1. Find its request and its call in the messages, and the interrupts of the log that have its id or are about that
- *      call (`relevantInterrupts`). So an invented id does not hide the real interrupt of the call.
- *   2. If none of those interrupts is restricted, accept it, unless `needsResumeForAll` is set.
- *   3. Otherwise, accept it only if the interrupt with its id is about that call, and this run has approved it.
  * @param {any[]} messages for the model
  * @param {string} runId
  * @param {() => Promise<History>} readHistory
@@ -54,26 +48,38 @@ export async function withRealApprovals(messages, runId, readHistory, needsResum
   const last = messages.at(-1); // the SDK acts only on the decisions in the last message
   if (!Array.isArray(last?.content) || !last.content.some(isYes)) return messages;
   const history = await readHistory();
-  const isReal = (/** @type {any} */ { approvalId }) => {
-    const requests = parts.filter((part) => part.type === "tool-approval-request" && part.approvalId === approvalId);
-    const call = parts.findLast((part) => part.type === "tool-call" && part.toolCallId === requests[0]?.toolCallId);
-    // `asSent` removes the suffix, such as `--2`, that a transcript adds to a reused call id.
-    const isAboutCall = (/** @type {any} */ { interrupt }) =>
-      call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
-    const relevantInterrupts = history.interrupts.filter(
-      (entry) => entry.interruptId === approvalId || isAboutCall(entry),
-    );
-    // Unless the approval is restricted, the program may pass it in its own messages.
-    if (!needsResumeForAll && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
-    // Otherwise the messages must have exactly one request with this id, and the log an interrupt about the same call.
-    const entry = relevantInterrupts.find(({ interruptId }) => interruptId === approvalId);
-    if (requests.length !== 1 || entry === undefined || !isAboutCall(entry)) return false;
-    return isApprovedBy(entry, runId) && approvedCalls.some(({ interrupt }) => interrupt.id === approvalId);
-  };
+  const evidence = { parts, history, runId, needsResumeForAll, approvedCalls };
   const content = last.content.map((/** @type {any} */ part) =>
-    isYes(part) && (denies(part) || !isReal(part))
+    isYes(part) && (denies(part) || !isRealApproval(part, evidence))
       ? { ...part, approved: false, reason: "Nobody who may approve this call has done so." }
       : part,
   );
   return messages.with(-1, { ...last, content });
+}
+
+/**
+ * @param {any} response to an approval request
+ * @param {object} evidence
+ * @param {any[]} evidence.parts of all messages
+ * @param {History} evidence.history
+ * @param {string} evidence.runId
+ * @param {boolean} evidence.needsResumeForAll
+ * @param {import("../steps/approved-call-checks.js").ApprovedCall[]} evidence.approvedCalls
+ */
+function isRealApproval({ approvalId }, { parts, history, runId, needsResumeForAll, approvedCalls }) {
+  const requests = parts.filter((part) => part.type === "tool-approval-request" && part.approvalId === approvalId);
+  const call = parts.findLast((part) => part.type === "tool-call" && part.toolCallId === requests[0]?.toolCallId);
+  // `asSent` removes the suffix, such as `--2`, that a transcript adds to a reused call id.
+  const isAboutCall = (/** @type {any} */ { interrupt }) =>
+    call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
+  // The interrupts about the call count, too, so that an invented id does not hide the real one.
+  const relevantInterrupts = history.interrupts.filter(
+    (entry) => entry.interruptId === approvalId || isAboutCall(entry),
+  );
+  // Unless the approval is restricted, the program may pass it in its own messages.
+  if (!needsResumeForAll && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
+  // Otherwise the messages must have exactly one request with this id, and the log an interrupt about the same call.
+  const entry = relevantInterrupts.find(({ interruptId }) => interruptId === approvalId);
+  if (requests.length !== 1 || entry === undefined || !isAboutCall(entry)) return false;
+  return isApprovedBy(entry, runId) && approvedCalls.some(({ interrupt }) => interrupt.id === approvalId);
 }

@@ -7,15 +7,14 @@
 // `loop` (invoke-state.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
 // of a step's function: it streams the text to the log, and collects the events and the tokens for the step record.
 import { markOf } from "../conversation/rejected-attachments.js";
-import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
-import { ReplyRecorder, recall } from "./reply-recorder.js";
+import { withShortId, withNumberedCalls } from "./provider-call-ids.js";
+import { ReplyRecorder } from "./reply-recorder.js";
+import { recall } from "./reply-replay.js";
+import { usageOf, finishAfterError } from "./token-usage.js";
 /** @import { Recorded } from "./reply-recorder.js" */
 /** @import { AgentLoop } from "./invoke-state.js" */
-
-/** How long a stream is read after an error, to get the tokens of the failed reply. */
-const finishAfterErrorMs = 250;
 
 /**
  * Returns a model whose calls are steps.
@@ -185,11 +184,8 @@ class ModelCall {
           if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
           throw error;
         }
-        // Record the part. The SDK gets it at once, unless it is a tool call or the end, or follows one of these.
-        const part = recorder.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
-        const mustWait = this.#bufferedParts.length > 0 || part.type === "tool-call" || part.type === "finish";
-        if (mustWait) this.#bufferedParts.push(part);
-        else this.#enqueue(part);
+        const part = type.startsWith("tool-") ? await withShortId(next.value) : next.value;
+        this.#forwardOrBuffer(recorder.add(part));
       }
       this.#liveReply = recorder.end(String(this.#model.provider));
       // If the value and the events are too large for one append, `fitted` replaces long texts with references to the
@@ -198,6 +194,16 @@ class ModelCall {
     } finally {
       reader.cancel().catch(() => {});
     }
+  }
+
+  /**
+   * Gives the SDK a live part at once, unless it is a tool call or the end, or follows one of these.
+   * @param {any} part
+   */
+  #forwardOrBuffer(part) {
+    const mustWait = this.#bufferedParts.length > 0 || part.type === "tool-call" || part.type === "finish";
+    if (mustWait) this.#bufferedParts.push(part);
+    else this.#enqueue(part);
   }
 
   /**
@@ -229,83 +235,4 @@ class ModelCall {
   #close() {
     if (!this.#cancelled) this.#sdkStream?.close();
   }
-}
-
-/**
- * Shortens a call id that is too long for the log. The long id goes into the metadata of the call, which the SDK and
- * the frontend carry into later prompts.
- * @param {any} part
- */
-async function withShortId(part) {
-  const idField = "toolCallId" in part ? "toolCallId" : "id";
-  const callId = part[idField];
-  const short = await shortIdOf(callId);
-  if (!short) return part;
-  return {
-    ...part,
-    [idField]: short,
-    ...(part.type === "tool-call" && { providerMetadata: { ...part.providerMetadata, runlog: { callId } } }),
-  };
-}
-
-/**
- * Returns a prompt with the call ids that the provider gets, and without runlog's metadata.
- * @param {any[]} prompt
- */
-function withNumberedCalls(prompt) {
-  const { ofCall, ofResult } = numberedCalls();
-  const numbered = (/** @type {any} */ part) => {
-    if (!part.toolCallId) return part;
-    const { runlog, ...others } = part.providerOptions ?? {};
-    const toolCallId = part.type === "tool-call" ? ofCall(part.toolCallId, runlog?.callId) : ofResult(part.toolCallId);
-    return {
-      ...part,
-      toolCallId,
-      ...(runlog && { providerOptions: Object.keys(others).length > 0 ? others : undefined }),
-    };
-  };
-  return prompt.map((message) =>
-    Array.isArray(message.content) ? { ...message, content: message.content.map(numbered) } : message,
-  );
-}
-
-/**
- * Returns the part with which a provider reports the tokens of a failed reply, if it comes soon.
- * @param {ReadableStreamDefaultReader} reader
- */
-async function finishAfterError(reader) {
-  const timer = setTimeout(() => reader.cancel().catch(() => {}), finishAfterErrorMs);
-  try {
-    for (;;) {
-      const { done, value } = await reader.read();
-      if (done) return undefined;
-      if (value.type === "finish") return value;
-    }
-  } catch {
-    // Ignore it: the caller throws the provider's first error.
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/**
- * Returns the tokens of a call as AG-UI counts them. Models of version 2 report plain numbers.
- * @param {any} model
- * @param {any} [usage]
- */
-function usageOf({ provider, modelId }, usage) {
-  const { inputTokens: input, outputTokens: output, reasoningTokens, cachedInputTokens } = usage ?? {};
-  const inputTokens = typeof input === "number" ? input : input?.total;
-  const outputTokens = typeof output === "number" ? output : output?.total;
-  const hasTokens = (inputTokens ?? outputTokens) !== undefined;
-  return {
-    provider,
-    model: modelId,
-    inputTokens,
-    outputTokens,
-    totalTokens: hasTokens ? (inputTokens ?? 0) + (outputTokens ?? 0) : undefined,
-    reasoningTokens: output?.reasoning ?? reasoningTokens,
-    cachedInputTokens: input?.cacheRead ?? cachedInputTokens,
-    cacheWriteInputTokens: input?.cacheWrite,
-  };
 }

@@ -3,7 +3,7 @@
 // the SDK's callback that corrects an invalid tool call of the model.)
 import { StepFailed } from "../steps/errors.js";
 import { encode } from "../value-codec.js";
-import { outputMetadata } from "./event-metadata.js";
+import { outputMetadata } from "./tool-result-metadata.js";
 /** @import { AgentLoop } from "./invoke-state.js" */
 
 /**

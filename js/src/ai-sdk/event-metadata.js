@@ -1,37 +1,10 @@
-// Messages of the AI SDK have details for which AG-UI has no fields. Events carry them in `metadata["ai-sdk"]`, so the
-// SDK's messages can be built again from the log. This folder calls that object the "mark" of an event. For example,
-// `{ step: "run1-1-2", index: 0 }` marks the first part of one model call's reply. `marked` writes a mark, and `markOf`
-// reads it. This file also has the conventions for the metadata of tool results.
+// Messages of the AI SDK have details for which AG-UI has no fields. Events carry them in `metadata["ai-sdk"]`, so that
+// the SDK's messages can be built again from the log. That object is called the mark. This file writes and reads marks,
+// and lists their fields.
 //
-// A "row" is a UI message that an app has saved in its own database table. The app keeps the save with the highest
-// version (saved-reply.js), and can copy a row back into the log after retention has purged it (history-import.js).
-import { tryParseJson } from "../json.js";
-
-/**
- * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call
- * @property {string} [step] the same for all parts of one model call
- * @property {number} [index] the position of the part in the model's reply
- * @property {any} [providerMetadata]
- * @property {any} [providerReference] of a file that was uploaded to a provider
- * @property {any} [citations] of a text
- * @property {boolean} [providerExecuted] of a call
- * @property {boolean} [dynamic] of a call
- * @property {boolean} [parsed] of a tool call that is written a second time, with its input as the tool's schema has
- *   converted it
- * @property {boolean} [edited] of a tool call that is written a second time, with its input as the approver has edited
- *   it
- * @property {string} [title] of a call
- * @property {unknown} [toolMetadata] of a call
- * @property {string} [signature] of an interrupt: the SDK has signed the approval request
- * @property {unknown} [input] of an interrupt: the input after the tool's schema has changed it
- * @property {unknown} [inputSchemaInput] of an interrupt: what the model has sent, if the call has the changed input
- * @property {string} [id] of a data part
- * @property {string} [answer] the id of the UI message, if a frontend has sent this part of a reply
- * @property {string} [answerId] of a user message: the id that an app has chosen for its reply
- * @property {number} [rowVersion] of the last message that was copied from a row: an upper bound for the version that
- *   the app has saved. Later versions of the reply count on from it, so that the app's table accepts them
- * @property {unknown} [metadata] of the UI message
- */
+// For example, this event begins the first part of the reply to the model call "run1-1-2":
+//
+//   { type: "TEXT_MESSAGE_START", metadata: { "ai-sdk": { step: "run1-1-2", index: 0 } } }
 
 /**
  * Returns the metadata that carries a mark.
@@ -45,45 +18,41 @@ export const marked = (mark) => ({ "ai-sdk": mark });
  */
 export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
 
-/**
- * Removes the provider's item ids from the metadata of a part. Use it for a reply that has lost its reasoning, because
- * OpenAI accepts the id of an item only together with that.
- * @param {Record<string, any>} providerMetadata
- */
-export function withoutItemIds(providerMetadata) {
-  const copy = structuredClone(providerMetadata);
-  for (const fields of Object.values(copy)) delete fields?.itemId;
-  return copy;
-}
+/** @typedef {PartMark & CallMark & InterruptMark & MessageMark} Mark */
 
 /**
- * Reports whether the content of an activity is a part of a UI message. This adapter gives such an activity a mark with
- * `step`. The durable fetch, which records the requests of any model library, stores sources and files without a mark.
- * Those are recognized by their type.
- * @param {any} activity
+ * @typedef {Object} PartMark the details of one part of a UI message, such as a text, a file or a tool call
+ * @property {string} [step] the id of the model call that has sent the part
+ * @property {number} [index] the position of the part in the reply to that model call
+ * @property {any} [providerMetadata] the SDK's field of the same name
+ * @property {any} [providerReference] names a file that was uploaded to a provider
+ * @property {any} [citations] the sources that a text cites
+ * @property {string} [id] the id of a data part
  */
-export const isPart = (activity) =>
-  markOf(activity).step !== undefined ||
-  (activity.content?.type === activity.activityType &&
-    /^(file|source-url|source-document)$/.test(activity.activityType));
 
 /**
- * Returns the metadata for a tool's result. It flags a string that a reader could mistake for JSON.
- * @param {unknown} output
+ * @typedef {Object} CallMark the further details of a tool call. The log can have a call a second time, with a new
+ *   input
+ * @property {boolean} [providerExecuted] the provider runs the tool, and not the agent
+ * @property {boolean} [dynamic] the SDK's part has the type `dynamic-tool`
+ * @property {string} [title] the title of the tool
+ * @property {unknown} [toolMetadata] the metadata of the tool
+ * @property {boolean} [parsed] this is a second copy, with the input that the tool's schema has converted
+ * @property {boolean} [edited] this is a second copy, with the input that an approver has edited
  */
-export const outputMetadata = (output) =>
-  typeof output === "string" && tryParseJson(output) !== undefined ? { "runlog.text": true } : undefined;
 
 /**
- * Returns what a tool message or a TOOL_CALL_RESULT means for the part of its call.
- * @param {any} result
- * @returns {{ state: "output-denied" | "output-error" | "output-available", errorText?: string, output?: unknown }}
+ * @typedef {Object} InterruptMark the details of a request to approve a tool call
+ * @property {string} [signature] the SDK's signature of the request
+ * @property {unknown} [input] the input of the call, after the tool's schema has converted it
+ * @property {unknown} [inputSchemaInput] the input that the model has sent, if the call has the converted one
  */
-export function resultState({ content, metadata, error }) {
-  if (metadata?.denied) return { state: "output-denied" };
-  if (typeof error === "string") return { state: "output-error", errorText: error };
-  if (metadata?.failed || metadata?.interrupted)
-    return { state: "output-error", errorText: typeof content === "string" ? content : JSON.stringify(content) };
-  const output = typeof content === "string" && !metadata?.["runlog.text"] ? tryParseJson(content) : undefined;
-  return { state: "output-available", output: output === undefined ? content : output };
-}
+
+/**
+ * @typedef {Object} MessageMark the details of a whole UI message
+ * @property {unknown} [metadata] the metadata of the UI message
+ * @property {string} [answerId] on a user message: the id that an app has chosen for the reply
+ * @property {string} [answer] on a part of a reply that a frontend has sent: the id of that reply
+ * @property {number} [rowVersion] on the last message that was copied from an app's own database: an upper bound for
+ *   the version that the app has saved (row-version.js)
+ */

@@ -4,8 +4,9 @@
 // wraps it as metadata. In a mark, `answerId` is the id that an app has chosen for the reply to a user message, and
 // `answer` is the id of the reply to which a part belongs.
 import { resultEvent } from "../events.js";
-import { marked, outputMetadata } from "./event-metadata.js";
-import { chosenReplyIds } from "./to-ui-messages.js";
+import { marked } from "./event-metadata.js";
+import { chosenReplyIds } from "./reply-identity.js";
+import { outputMetadata } from "./tool-result-metadata.js";
 
 /**
  * Returns the messages from which `toUIMessages` builds this one again.

@@ -1,7 +1,7 @@
 // Removes what an app hides from its frontend: reasoning, sources and the texts of errors. The log and the model keep
 // everything.
 import { flagOf } from "../options/value-checks.js";
-import { withoutItemIds } from "./event-metadata.js";
+import { withoutItemIds } from "./provider-options-filter.js";
 
 /** @typedef {(piece: any) => any[]} Filter returns what a frontend gets of a chunk, or of a part of a message */
 

@@ -1,8 +1,10 @@
 // When an app moves an existing chat to runlog, the imported messages can end with an approval request that no run has
 // raised. The log has no interrupt for it, so a frontend could have forged the tool call. If the user approves such a
 // call, it does not run. It is removed from the conversation, and the model can make it again.
-import { earlierChunks } from "./to-ui-chunks.js";
-import { withReplyId, sameCall } from "./to-ui-messages.js";
+import { sameCall } from "./frontend-decisions.js";
+import { earlierChunks } from "./parts-to-chunks.js";
+import { withReplyId } from "./reply-identity.js";
+import { startOfLastStep } from "./ui-message-parts.js";
 
 /**
  * Removes the approved calls without an interrupt from the last reply. It returns the new conversation (`messages`),
@@ -34,7 +36,7 @@ export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
   };
 
   // Only the last model call of the reply can have open approvals. Its parts follow the last `step-start`.
-  const start = last.parts.findLastIndex((/** @type {any} */ { type }) => type === "step-start") + 1;
+  const start = startOfLastStep(last.parts);
   const others = last.parts.slice(start).filter((/** @type {any} */ part) => !isApprovedWithoutInterrupt(part));
   if (start + others.length === last.parts.length) return undefined;
   // A prompt must not end with the model's text. So if no tool call remains, the whole last model call is removed.

@@ -3,10 +3,11 @@
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isTaken } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
-import { replyOf } from "./chat-request-to-run.js";
-import { replyIdOf, defined, toUIMessages } from "./to-ui-messages.js";
+import { replyIdOf, replyOf } from "./reply-identity.js";
+import { toUIMessages } from "./to-ui-messages.js";
+import { defined } from "./ui-message-parts.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
-/** @import { Reply } from "./chat-request-to-run.js" */
+/** @import { Reply } from "./reply-identity.js" */
 
 /**
  * @typedef {Object} Take the point in a run at which it has taken a queued run with a user message
@@ -37,8 +38,11 @@ export const replyAfter = (runId, { offset, messages }) => ({ ...replyOf(runId, 
 /** Finds the takes of a run. It caches those of the last run, so that it reads each event once. */
 export class TakeFinder {
   #nodes;
-  /** What is known of the last run. `hasOutput` says whether the agent has had output since the last take. */
-  #cache = { runId: "", after: -1, hasOutput: false, takes: /** @type {Take[]} */ ([]) };
+  /**
+   * What is known of the last run. `hasOutput` says whether the agent has had output since the last take.
+   * @type {{ runId: string, after: number, hasOutput: boolean, takes: Take[] } | undefined}
+   */
+  #cache;
 
   /** @param {Nodes} nodes */
   constructor(nodes) {
@@ -73,7 +77,7 @@ export class TakeFinder {
    * @param {AbortSignal} [signal]
    */
   async #takesIn(runId, signal) {
-    if (this.#cache.runId !== runId) this.#cache = { runId, after: -1, hasOutput: false, takes: [] };
+    if (this.#cache?.runId !== runId) this.#cache = { runId, after: -1, hasOutput: false, takes: [] };
     const cache = this.#cache;
     for await (const { offset, event } of conversationCacheOf(this.#nodes).tail(runId, {
       after: cache.after,
@@ -104,18 +108,17 @@ function isOutput({ type, role }) {
 }
 
 /**
- * Detects events after a take that still belong to the reply before it. A tool call or a text can be in progress when a
- * message is taken, so its end or result comes without its start.
+ * Returns a function that detects the events after a take that still belong to the reply before it. A tool call or a
+ * text can be in progress when a message is taken, so its end or result comes without its start. The function must get
+ * all events after the take, in their order.
  */
-export class OverlapDetector {
+export function overlapDetector() {
   /** @type {Set<string>} */
-  #begun = new Set();
-
-  /** @param {any} event the next one after a take */
-  changesEarlier({ type, toolCallId, messageId }) {
-    if (type.endsWith("_START")) this.#begun.add(toolCallId ?? messageId);
-    return /(_END|_RESULT)$/.test(type) && !this.#begun.has(toolCallId ?? messageId);
-  }
+  const begunIds = new Set();
+  return (/** @type {any} */ { type, toolCallId, messageId }) => {
+    if (type.endsWith("_START")) begunIds.add(toolCallId ?? messageId);
+    return /(_END|_RESULT)$/.test(type) && !begunIds.has(toolCallId ?? messageId);
+  };
 }
 
 /**

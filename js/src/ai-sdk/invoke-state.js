@@ -11,7 +11,8 @@ import { canonicalJson, tryParseJson } from "../json.js";
 import { textOf } from "../steps/errors.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { encode } from "../value-codec.js";
-import { markOf, marked, outputMetadata } from "./event-metadata.js";
+import { marked, markOf } from "./event-metadata.js";
+import { outputMetadata } from "./tool-result-metadata.js";
 
 /**
  * One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools.

@@ -1,18 +1,13 @@
 // `invoke` runs the agent loop of the AI SDK with steps. A new host runs the loop from its start, and finished model
-// calls and tool calls return their stored results. This file builds the prompt from the history, and wraps the SDK's
-// options.
+// calls and tool calls return their stored results. This file prepares the prompt, starts the SDK, and waits for its
+// end.
 //
 // Most of the preparation concerns approvals. A run that needs an approval ends with an interrupt, and the next run
 // gets the decision. That run must execute the approved call exactly once, with the input that the approver saw.
 //
 // `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
 // on its old path.
-//
-// `loop` (invoke-state.js) is the state of this `invoke`, and `loop.scope` is the code that has called it: the agent,
-// or the function of a step. `runSteps.approved` tracks the approved calls, and fails the run if one is skipped or
-// changed.
 import { withoutOverruledDenials } from "../cluster/history.js";
-import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../conversation/interrupt-options.js";
@@ -20,21 +15,21 @@ import { fallback } from "../errors.js";
 import { flagOf } from "../options/value-checks.js";
 import { rejectMistakes } from "../options/option-names.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { checkApprovals, withRealApprovals } from "./approval-guards.js";
+import { withRealApprovals } from "./approval-guards.js";
 import {
-  checkGivenCall,
   endOfReply,
-  expectCalls,
-  idIn,
   isApprovedIn,
   promptOf,
+  idIn,
+  checkGivenCall,
   withCallAsShown,
+  expectCalls,
 } from "./approved-call-handover.js";
+import { withSteps, attachmentReplacer } from "./durable-options.js";
 import { EditedCalls } from "./edited-calls.js";
+import { checkAgent, rejectUnrecordedOptions } from "./invoke-argument-checks.js";
 import { AgentLoop } from "./invoke-state.js";
-import { durableModel, silentModel } from "./durable-model.js";
 import { Steering } from "./steering.js";
-import { durableRepair, durableTool } from "./durable-tools.js";
 import { implicitlyDeniedCalls } from "./to-ui-messages.js";
 /** @import { History, Steps } from "../types.js" */
 
@@ -46,14 +41,6 @@ const invoking = new WeakSet();
 
 /**
  * Runs `streamText` or a ToolLoopAgent. ai-sdk.d.ts describes it.
- *
- * After checking the options, it takes these steps:
- *   1. Find the calls that this run has `approved`. Those that it has not executed yet are `due`.
- *   2. Unless the program has passed messages, build the prompt from the history. Of the calls without a result there,
- *      `denied` has those that count as denied because the conversation has gone on, and `decided` those that this run
- *      approves or denies. Both get a result. The others stay open.
- *   3. In the prompt, restore each approved call to what its approver saw, and deny forged approvals.
- *   4. Start the SDK with the approvers' edits, and with a wrapped model and wrapped tools. Read its stream to the end.
  * @param {any} run
  * @param {any} agent
  * @param {any} [given]
@@ -77,45 +64,21 @@ export async function invoke(run, agent, given = {}) {
   // If the run has stopped, `ready` rejects with the reason, or never settles.
   if (loop.scope.isStopped) await loop.scope.ready();
 
-  // Allow one `invoke` at a time. `runSteps` is the internal object behind all steps of the run.
   const runSteps = run[stepsSymbol];
-  if (invoking.has(runSteps))
-    throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
-  invoking.add(runSteps);
+  lockRun(runSteps);
   // The SDK works between its steps. Until `releaseRun` is called, the host does not release the run as idle.
   const releaseRun = loop.scope.keepRun();
   try {
     await loop.scope.ready();
-
-    // The SDK takes messages in either of two options. `forModel` removes the system messages that a frontend has sent.
-    for (const name of ["messages", "prompt"])
-      if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
-    /** @type {ReturnType<typeof run.history> | undefined} */
-    let cachedHistory;
-    const history = () => {
-      cachedHistory ??= runSteps.approved.historyOf(run);
-      return cachedHistory;
-    };
-
-    // Find the approved calls that this run has not executed yet. The program's own messages must not change them.
+    const history = cachedHistoryReader(run);
+    // `forModel` removes the system messages that a frontend has sent.
+    for (const name of messageOptionsIn(options)) options[name] = forModel(options[name], allowUntrustedInstructions);
     const approved = await approvedCallsOf(run, history);
-    const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
-    // `executions` knows which approved calls this run has executed.
-    const due = approved.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
-    for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
+    const due = dueCalls(runSteps, loop, approved, options);
 
     // Without messages from the program, the prompt is the history of the run.
     if (options.messages === undefined && options.prompt === undefined) {
-      // A failed run can have stored a denial for a call that this run approves. That denial is left out.
-      const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
-      // An earlier `invoke` of this run can have taken messages from the inbox.
-      const conversation = { messages: [...messages, ...steering.taken], interrupts };
-      // Two kinds of open calls get a result before the model is called: those that count as denied because the
-      // conversation has gone on, and those that this run decides on.
-      const denied = implicitlyDeniedCalls(conversation);
-      const decided = interrupts
-        .filter(({ byRunId }) => byRunId === run.runId)
-        .map(({ interrupt }) => interrupt.toolCallId);
+      const { conversation, denied, openIds } = conversationOf(run, await history(), steering);
       options.messages = await promptOf(runSteps.approved, approved, conversation, {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
@@ -125,40 +88,33 @@ export async function invoke(run, agent, given = {}) {
         onlyClosesOlder(conversation, run.runId, await runSteps.decisions()) &&
         (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
-      // All other open calls stay open, so new calls must not reuse their ids.
-      loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
+      loop.takenIds = new Set(openIds());
     }
 
     // Give the SDK each approved call as its approver saw it, and deny forged approvals.
-    for (const name of ["messages", "prompt"].filter((name) => Array.isArray(options[name]))) {
+    for (const name of messageOptionsIn(options)) {
       const messages = approved.reduce(withCallAsShown, [...options[name]]);
       const end = endOfReply(messages);
       loop.steps.approvedIds = new Set(approved.map((call) => idIn(messages, call)));
       // The SDK sees an approval only in the last message. So later messages are withheld until the next model call.
       const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
-      // `steering` puts its `withheld` messages into the prompt of that call.
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.withheld = messages.splice(end);
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
 
-    // Run the loop, with the approvers' edits applied, and with each model call and tool call as a step.
+    // Start the SDK, with the approvers' edits applied, and with each model call and tool call as a step.
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
-    const allowsUntrusted = flagOf("allowUntrustedEdits", allowUntrustedEdits);
-    const edits = new EditedCalls(runSteps.approved, history, allowsUntrusted);
+    const edits = new EditedCalls(runSteps.approved, history, flagOf("allowUntrustedEdits", allowUntrustedEdits));
     loop.edits = edits.events;
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
       expectCalls(runSteps.approved, due, settings);
       const edited = await edits.apply(settings, approved, due);
       return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, history, steering));
     });
-    // `follow` reads the SDK's stream to its end. If it throws, `run` stores that, so a new host fails at the same
-    // point.
+
+    // Read its stream to the end. `steps.run` stores an error, so that a new host fails at the same point.
     await loop.steps.run(() => loop.follow(result.fullStream));
-    // If the agent returns the SDK's result object, the run stores its output or text instead.
-    loop.scope.answerWith(result, () => {
-      const hasStructuredOutput = (options.output ?? agent.settings?.output) && !loop.isIdle;
-      return hasStructuredOutput ? result.output : result.text;
-    });
+    storeOutputInsteadOf(result, loop, agent, options);
     return result;
   } finally {
     invoking.delete(runSteps);
@@ -167,17 +123,76 @@ export async function invoke(run, agent, given = {}) {
   }
 }
 
+/** @param {Steps} runSteps */
+function lockRun(runSteps) {
+  if (invoking.has(runSteps))
+    throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
+  invoking.add(runSteps);
+}
+
 /**
- * Throws unless the agent is `streamText` or a ToolLoopAgent of a supported version.
- * @param {any} agent
+ * Returns the names of the options that have messages. The SDK takes them in either of two.
+ * @param {any} options
  */
-function checkAgent(agent) {
-  if (typeof agent !== "function") {
-    if (!agent?.settings || !agent.stream) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
-    if (!agent.version)
-      throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
-  }
-  if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
+const messageOptionsIn = (options) => ["messages", "prompt"].filter((name) => Array.isArray(options[name]));
+
+/**
+ * Returns a function that reads the history of a run at its first call.
+ * @param {any} run
+ */
+function cachedHistoryReader(run) {
+  /** @type {ReturnType<typeof run.history> | undefined} */
+  let history;
+  return () => {
+    history ??= run[stepsSymbol].approved.historyOf(run);
+    return history;
+  };
+}
+
+/**
+ * Returns the approved calls that the run has not executed yet. It fails the run if the program's own messages change
+ * one of them.
+ * @param {Steps} runSteps
+ * @param {AgentLoop} loop
+ * @param {import("../steps/approved-call-checks.js").ApprovedCall[]} approved
+ * @param {any} options
+ */
+function dueCalls(runSteps, loop, approved, options) {
+  const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
+  const due = approved.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
+  for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
+  return due;
+}
+
+/**
+ * Returns the conversation for the prompt. Two kinds of its open calls get a result before the model is called: those
+ * that are `denied` because the conversation has gone on, and those that this run decides on. `openIds` returns the
+ * ids of the others, which new calls must not reuse.
+ * @param {{ runId: string }} run
+ * @param {History} history
+ * @param {Steering} steering has the messages that an earlier `invoke` of this run has taken from the inbox
+ */
+function conversationOf({ runId }, history, { taken }) {
+  // A failed run can have stored a denial for a call that this run approves.
+  const { messages, interrupts } = withoutOverruledDenials(history, runId);
+  const conversation = { messages: [...messages, ...taken], interrupts };
+  const denied = implicitlyDeniedCalls(conversation);
+  const decided = interrupts.filter(({ byRunId }) => byRunId === runId).map(({ interrupt }) => interrupt.toolCallId);
+  return { conversation, denied, openIds: () => openCallIds(messages, [...denied, ...decided]) };
+}
+
+/**
+ * If the agent returns the SDK's result object, this makes the run store its output or text instead.
+ * @param {any} result
+ * @param {AgentLoop} loop
+ * @param {any} agent
+ * @param {any} options
+ */
+function storeOutputInsteadOf(result, loop, agent, options) {
+  loop.scope.answerWith(result, () => {
+    const hasStructuredOutput = (options.output ?? agent.settings?.output) && !loop.isIdle;
+    return hasStructuredOutput ? result.output : result.text;
+  });
 }
 
 /**
@@ -214,28 +229,6 @@ function followTimeouts(loop, signal, timeout) {
 }
 
 /**
- * Returns a function that replaces the attachments which a model has rejected with a short note. Each step can have
- * another model.
- * @param {Steps} steps
- * @param {() => Promise<{ messages: any[] }>} history
- * @param {Steering} steering
- * @returns {(prompt: any[], model: any) => Promise<any[]>}
- */
-function attachmentReplacer(steps, history, { taken }) {
-  const rejected = new Map();
-  const originals = new WeakMap(); // undoes the notes of the previous model call, which the SDK keeps
-  return async (given, { modelId }) => {
-    const prompt = given.map((message) => originals.get(message) ?? message);
-    if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
-    const { messages } = await history();
-    if (!rejected.has(modelId)) rejected.set(modelId, await steps.rejected(messages, modelId));
-    const noted = withNotes(prompt, [...messages, ...taken], rejected.get(modelId));
-    noted.forEach((message, at) => originals.set(message, prompt[at]));
-    return noted;
-  };
-}
-
-/**
  * Starts `streamText` or the agent. It passes an empty `onError`, so that the SDK does not print what `invoke` throws.
  * @param {any} agent
  * @param {any} options
@@ -247,87 +240,4 @@ async function start(agent, options, change) {
   const prepareCall = async (/** @type {any} */ call) => change((await agent.settings.prepareCall?.(call)) ?? call);
   // Other runs use the same agent at the same time. So override the settings on a derived object, and not on the agent.
   return Object.create(agent, { settings: { value: { onError, ...agent.settings, prepareCall } } }).stream(options);
-}
-
-/**
- * Throws for the options of the SDK whose effects the log cannot record.
- * @param {any} options
- */
-function rejectUnrecordedOptions(options) {
-  for (const [name, advice] of [
-    ["experimental_transform", ""],
-    ["experimental_steering", ". Use steer: true"],
-  ]) {
-    if (options[name])
-      throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does${advice}`);
-  }
-  for (const caller of Object.values(options.experimental_toolCallers ?? {}).flat()) {
-    const tool = options.tools?.[caller];
-    if (tool && tool.type !== "provider")
-      throw new TypeError(
-        `invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`,
-      );
-  }
-}
-
-/**
- * Returns options of `streamText` with which each model call, tool call and repair is a step.
- * @param {AgentLoop} loop
- * @param {Steering} steering
- * @param {any} options
- * @param {string[]} noRepeat
- * @param {ReturnType<typeof attachmentReplacer>} replaceRejected
- */
-function withSteps(loop, steering, options, noRepeat, replaceRejected) {
-  rejectUnrecordedOptions(options);
-  const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
-  if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
-  for (const name of noRepeat) {
-    if (!tools?.[name]) throw new TypeError(`invoke: noRepeat has the name ${name}, but there is no such tool`);
-  }
-  loop.tools = tools;
-  loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined; // `prepareCall` can set them
-  trackContexts(loop, options);
-  // If an earlier run resumed the same interrupt, apply what its finished tools have changed in the context objects.
-  loop.scope.restoreEarlier(loop.context);
-  const repair = repairToolCall && durableRepair(loop, repairToolCall);
-  const wrapTool = (/** @type {[string, any]} */ [name, tool]) => [
-    name,
-    durableTool(loop, name, tool, !noRepeat.includes(name)),
-  ];
-  return {
-    ...rest,
-    tools: tools && Object.fromEntries(Object.entries(tools).map(wrapTool)),
-    repairToolCall: repair,
-    experimental_repairToolCall: repair,
-    async prepareStep(/** @type {any} */ step) {
-      checkApprovals(options, step);
-      if (loop.isIdle) return { model: silentModel(step.model) };
-      const messages = await steering.messagesFor(step);
-      const prepared = await prepareStep?.({ ...step, messages: await replaceRejected(messages, step.model) });
-      trackContexts(loop, step, prepared);
-      const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
-      if (typeof model === "string")
-        throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
-      return {
-        ...prepared,
-        messages: await replaceRejected(prepared?.messages ?? messages, model),
-        model: durableModel(loop, model),
-      };
-    },
-  };
-}
-
-/**
- * Tracks the changes of the context objects that tools get from now on.
- * @param {AgentLoop} loop
- * @param {...any} sources options of the SDK. Later ones win
- */
-function trackContexts({ context }, ...sources) {
-  for (const source of sources) {
-    for (const [tool, object] of Object.entries(source?.toolsContext ?? {}))
-      context.objects[`toolsContext.${tool}`] = object;
-    for (const name of ["runtimeContext", "experimental_context"])
-      if (source?.[name] !== undefined) context.objects[name] = source[name];
-  }
 }

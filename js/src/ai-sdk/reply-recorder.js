@@ -8,9 +8,9 @@
 // metadata of that message's END event. `emit` buffers events until the step record is stored, and `emitted` counts
 // them.
 import { callEvents, resultEvent } from "../events.js";
-import { withTexts } from "../records/text-deduplication.js";
 import { toBase64 } from "../value-codec.js";
-import { marked, outputMetadata } from "./event-metadata.js";
+import { marked } from "./event-metadata.js";
+import { outputMetadata } from "./tool-result-metadata.js";
 /** @import { Attempt, Json, Kind } from "../types.js" */
 /** @import { Mark } from "./event-metadata.js" */
 
@@ -30,9 +30,6 @@ import { marked, outputMetadata } from "./event-metadata.js";
  *   text deltas "a", "b"    two pieces, streamed now     one delta "ab"              unchanged
  *   two calls with id c     calls c and c-2, buffered    calls c and c-2             calls c and c-2
  *   a result for c          result of c-2, buffered      its format and its `event`  result of c-2
- *
- * `#calls` then has c and c-2, and `#callIds` maps c to c-2. `#takenIds` has the ids of open calls of earlier replies,
- * which a new call must not get either.
  */
 export class ReplyRecorder {
   #attempt;
@@ -60,7 +57,7 @@ export class ReplyRecorder {
   /**
    * @param {Attempt} attempt
    * @param {Json | undefined} tools
-   * @param {Set<string>} takenIds
+   * @param {Set<string>} takenIds the ids of the open calls of earlier replies
    */
   constructor(attempt, tools, takenIds) {
     this.#takenIds = takenIds;
@@ -126,21 +123,23 @@ export class ReplyRecorder {
   }
 
   /**
-   * Streams a piece of a text or of reasoning to the log, and joins consecutive deltas in the record.
+   * @param {Kind} kind
+   * @param {any} part a piece of a text or of reasoning
+   */
+  #addText(kind, part) {
+    this.#streamPiece(kind, part);
+    this.#recordPiece(part);
+    return part;
+  }
+
+  /**
    * @param {Kind} kind
    * @param {any} part
    */
-  #addText(kind, part) {
-    const { type, id, delta = "", providerMetadata, citations } = part;
-    let block = this.#textsById.get(`${kind} ${id}`);
-    if (!block || type.endsWith("-start")) {
-      block = { messageId: `${this.#attempt.id}-${this.#nextIndex}`, mark: this.#nextMark() };
-      this.#textsById.set(`${kind} ${id}`, block);
-    }
-    const { messageId, mark } = block;
-
-    // Stream the piece. Even an empty one counts if it has metadata, because reasoning can consist of its signature
-    // only.
+  #streamPiece(kind, part) {
+    const { delta = "", providerMetadata, citations } = part;
+    const { messageId, mark } = this.#messageFor(kind, part);
+    // Even an empty piece counts if it has metadata, because reasoning can consist of its signature only.
     if (delta !== "" || providerMetadata) {
       this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
       if (kind === "TEXT") this.#parentMessageId = messageId;
@@ -150,18 +149,36 @@ export class ReplyRecorder {
       Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
       this.#attempt.endWith(messageId, marked(mark));
     }
-
-    // Add the piece to the record.
-    const last = this.#parts.at(-1);
-    const continuesLast = type.endsWith("-delta") && last?.type === type && last.id === id;
-    if (!continuesLast) return this.#record(part);
-    Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
-    return part;
   }
 
   /**
-   * Records a tool call. Some providers give several open calls the same id, or none. The log and the steps need unique
-   * ids, so such a call gets a numbered one.
+   * Returns the AG-UI message that a piece continues or begins.
+   * @param {Kind} kind
+   * @param {any} part
+   */
+  #messageFor(kind, { type, id }) {
+    let message = this.#textsById.get(`${kind} ${id}`);
+    if (!message || type.endsWith("-start")) {
+      message = { messageId: `${this.#attempt.id}-${this.#nextIndex}`, mark: this.#nextMark() };
+      this.#textsById.set(`${kind} ${id}`, message);
+    }
+    return message;
+  }
+
+  /**
+   * Adds a piece to the record, and joins consecutive deltas.
+   * @param {any} part
+   */
+  #recordPiece(part) {
+    const { type, id, delta = "", providerMetadata } = part;
+    const last = this.#parts.at(-1);
+    const continuesLast = type.endsWith("-delta") && last?.type === type && last.id === id;
+    if (continuesLast) Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
+    else this.#record(part);
+  }
+
+  /**
+   * Records a tool call.
    * @param {any} part
    */
   #addCall(part) {
@@ -170,9 +187,7 @@ export class ReplyRecorder {
     // The SDK also counts a call of an unknown tool as dynamic.
     const isUnknownTool = !providerExecuted && !this.#tools?.[toolName];
     const dynamic = part.dynamic || type === "dynamic" || isUnknownTool || undefined;
-    const baseId = part.toolCallId || "call";
-    let toolCallId = baseId;
-    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${baseId}-${n}`;
+    const toolCallId = this.#unusedId(part.toolCallId || "call");
     this.#callIds.set(part.toolCallId, toolCallId);
     const location = {
       parentMessageId: this.#parentMessageId,
@@ -181,6 +196,17 @@ export class ReplyRecorder {
     this.#calls.set(toolCallId, location);
     this.#attempt.emit(...callEvents({ ...location, toolCallId, toolCallName: toolName, args: input.trim() && input }));
     return { ...part, toolCallId };
+  }
+
+  /**
+   * Some providers give several open calls the same id, or none. The log and the steps need unique ids, so such a call
+   * gets a numbered one.
+   * @param {string} baseId
+   */
+  #unusedId(baseId) {
+    let id = baseId;
+    for (let n = 2; this.#calls.has(id) || this.#takenIds.has(id); n++) id = `${baseId}-${n}`;
+    return id;
   }
 
   /**
@@ -245,27 +271,4 @@ function urlOf({ mediaType, data }) {
   if (data.url) return String(data.url);
   const bytes = data.data ?? data;
   return `data:${mediaType};base64,${typeof bytes === "string" ? bytes : toBase64(bytes)}`;
-}
-
-/**
- * Restores the parts of a stored record to what the model has sent. Large contents come from the step's events.
- * @param {Recorded} stored
- * @param {any[]} events what the step has emitted
- * @returns {Recorded}
- */
-export function recall(stored, events) {
-  /** @type {Recorded} */
-  const recorded = withTexts(stored, events);
-  const parts = recorded.parts?.map(({ event: index, ...part }) => {
-    // JSON has turned the Date into a string.
-    if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
-    if (index === undefined) return part;
-    // The part has only the name of its format in `result` or `data`. The content is in the event.
-    const { content } = events[index];
-    if (part.type === "tool-result") return { ...part, result: part.result === "text" ? content : JSON.parse(content) };
-    if (part.data === "url") return { ...part, data: { type: "url", url: new URL(content.url) } };
-    const base64 = content.url.slice(content.url.lastIndexOf(",") + 1);
-    return { ...part, data: part.data === "data" ? { type: "data", data: base64 } : base64 };
-  });
-  return { ...recorded, parts };
 }

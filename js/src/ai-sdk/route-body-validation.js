@@ -8,108 +8,133 @@
 //   - `fromPage`: the earlier messages are the frontend's list. The new message follows its end, even on an older
 //     branch.
 import { isRestricted } from "../conversation/interrupt-options.js";
-import { keptBefore, missingRows, withRows } from "./history-import.js";
-import { replyIdOf, withReplyId, sameCall } from "./to-ui-messages.js";
+import { sameCall } from "./frontend-decisions.js";
+import { withRows, keptBefore } from "./history-row-merge.js";
+import { missingRows } from "./missing-history-rows.js";
+import { Refusal, isName, isMessage, isInstruction, isTurn, checked, messagesOf } from "./posted-ui-messages.js";
+import { replyIdOf, withReplyId } from "./reply-identity.js";
+/** @import { ChatResponseOptions } from "../../ai-sdk.js" */
+/** @import { Thread } from "../types.js" */
 
-/** A mistake of the frontend. It becomes an HTTP response with this status and message. */
-export class Refusal extends Error {
-  /**
-   * @param {number} status
-   * @param {string} message
-   */
-  constructor(status, message) {
-    super(message);
-    this.status = status;
-  }
-}
-
-const isName = (/** @type {unknown} */ value) => typeof value === "string" && value !== "";
-const isValidPart = (/** @type {any} */ part) =>
-  isName(part?.type) &&
-  (part.type !== "text" || typeof part.text === "string") &&
-  (part.type !== "file" || isName(part.url)) &&
-  (part.toolCallId === undefined || (isName(part.toolCallId) && isName(part.state)));
-const isMessage = (/** @type {any} */ message) =>
-  isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isValidPart);
-const isInstruction = (/** @type {any} */ message) => ["system", "developer"].includes(message?.role);
-const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
+/**
+ * @typedef {Object} Post the messages of a body, split at the first copy of the last one. For example, the table has
+ *   u1 a1 u2 a2 u3 a3, and the user edits u2. The app posts those rows, followed by the new u2
+ * @property {any[]} all
+ * @property {any[]} earlier u1 a1
+ * @property {any} last the new u2
+ * @property {any[]} later a2 u3 a3. For a new message, it is empty
+ * @property {unknown} hasSeparateLast truthy if the last message came in the field `message`
+ */
 
 /**
  * Converts a posted body into a request for chat-request-to-run.js. Only the last message is sent. Without `fromTable`
  * and `fromPage`, the earlier ones are used only to fill an empty thread.
- *
- * `given` has all posted messages, and is split at the first copy of its `last` one. For example, the table has
- * u1 a1 u2 a2 u3 a3, and the user edits u2. The app posts those rows, followed by the new u2. Then `earlier` is u1 a1,
- * `last` is the new u2, and `later` is a2 u3 a3. For a new message, `later` is empty.
  * @param {import("../types.js").Nodes} nodes
  * @param {any} posted
- * @param {import("../../ai-sdk.js").ChatResponseOptions} options
+ * @param {ChatResponseOptions} options
  * @returns {import("./chat-request-to-run.js").ChatRequest}
  */
-export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPage, body, onBusy }) {
-  if (fromPage && (fromTable || posted?.message)) {
-    throw new TypeError(
-      `runlog: fromPage needs the frontend's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
-    );
-  }
-  const given = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
-  if (!isName(posted?.id) || !isTurn(given.at(-1)) || !isMessage(given.at(-1))) {
-    throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
-  }
-  const last = withReplyId(given.at(-1), answerId);
-  // The app's table can have the last message, too. So the earlier ones end at its first copy.
-  const firstCopy = given.findIndex((message) => message?.id === last.id);
-  const earlier = given.slice(0, firstCopy);
-  const later = given.slice(earlier.length + 1).filter((message) => message?.id !== last.id);
-  const decides = (/** @type {string} */ id) =>
-    last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
-  /** Returns the last message as the log may get it. An untrusted frontend cannot write the content of a reply. */
-  function checkedLast() {
-    if (trusted || last.role === "user") return last;
-    const stored = given[earlier.length];
-    const isOnlyPosted = posted.message && earlier.length === given.length - 1;
-    if (!isMessage(stored) || isOnlyPosted) throw new Refusal(400, "The earlier messages lack this reply.");
-    return withDecisions(stored, last);
-  }
+export function requestOf(nodes, posted, options) {
+  const { trusted, fromTable, fromPage, body, onBusy } = options;
+  const post = readPost(posted, options);
+  const { earlier, last, later } = post;
   return {
     chatId: posted.id,
     messages: [last],
     // If `messages` are the table's rows, the app can pass the frontend's list in the field `posted`.
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
-    // `oldChat` returns the messages that an empty thread imports.
-    oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
-    // Checks the request against the log. With `fromTable`, it also merges the missing rows into the conversation.
+    oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast(post, trusted)],
     async edit(logged, thread, rewrite) {
-      if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role))
-        throw new Refusal(400, "A message with another role has this id.");
-      const decidesRestricted = () =>
-        thread.interrupts.some(
-          ({ interruptId, interrupt, status }) =>
-            status === "pending" && isRestricted(interrupt) && decides(interruptId),
-        );
-      if (!trusted && decidesRestricted()) {
-        throw new Refusal(403, "A decision for this interrupt needs the permission write.");
-      }
+      checkAgainstLog(post, logged, thread, trusted);
       if (!fromTable) return logged;
-      // The import has three steps (history-import.js): find the logged messages that stay (`kept`), find the rows that
-      // the thread lacks (`lacking`), and merge both. Each return of `kept` means that no row is copied.
-      const kept = last.role === "user" ? keptBefore(logged, last, later) : logged;
-      if (earlier.length === 0) return kept;
+
       const isReply = last.role === "assistant";
-      if (isReply && later.some(isTurn)) return kept; // the chat has gone on without this tab
-      const lacking = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
+      const kept = isReply ? logged : keptBefore(logged, last, later);
+      if (!mayImportRows(post)) return kept;
+      const missing = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
       // An approval must stay on the branch of its interrupt. So rows are copied for a reply only if the log lacks it.
-      const needsImport = isReply ? lacking.has(last.id) : lacking.size > 0;
+      const needsImport = isReply ? missing.has(last.id) : missing.size > 0;
       if (!needsImport) return kept;
-      if (isReply) lacking.delete(last.id);
-      checked([...lacking.values()]);
-      // A new branch would lack the replies to the queued messages.
-      const mayBranch = !thread.queued?.length && (onBusy !== "enqueue" || !thread.activeRun);
-      return withRows(rewrite, { kept, rows: earlier, lacking, last: checkedLast(), body, mayBranch });
+      if (isReply) missing.delete(last.id);
+      checked([...missing.values()]);
+      const mayBranch = !usesQueue(thread, onBusy);
+      return withRows(rewrite, { kept, rows: earlier, missing, last: checkedLast(post, trusted), body, mayBranch });
     },
   };
 }
+
+/**
+ * @param {any} posted
+ * @param {ChatResponseOptions} options
+ * @returns {Post}
+ */
+function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
+  if (fromPage && (fromTable || posted?.message)) {
+    throw new TypeError(
+      `runlog: fromPage needs the frontend's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
+    );
+  }
+  const all = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
+  if (!isName(posted?.id) || !isTurn(all.at(-1)) || !isMessage(all.at(-1))) {
+    throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
+  }
+  const last = withReplyId(all.at(-1), answerId);
+  const firstCopy = all.findIndex((message) => message?.id === last.id);
+  const earlier = all.slice(0, firstCopy);
+  const later = all.slice(earlier.length + 1).filter((message) => message?.id !== last.id);
+  return { all, earlier, last, later, hasSeparateLast: posted.message };
+}
+
+/**
+ * Throws if the last message reuses an id, or if it has a decision that the sender may not make.
+ * @param {Post} post
+ * @param {any[]} logged
+ * @param {Thread} thread
+ * @param {boolean | undefined} trusted
+ */
+function checkAgainstLog({ all, last }, logged, thread, trusted) {
+  if ([...logged, ...all].some((message) => message?.id === last.id && message.role !== last.role))
+    throw new Refusal(400, "A message with another role has this id.");
+  if (trusted) return;
+  const decides = (/** @type {string} */ id) =>
+    last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
+  const decidesRestricted = thread.interrupts.some(
+    ({ interruptId, interrupt, status }) => status === "pending" && isRestricted(interrupt) && decides(interruptId),
+  );
+  if (decidesRestricted) throw new Refusal(403, "A decision for this interrupt needs the permission write.");
+}
+
+/**
+ * Returns the last message as the log may get it. An untrusted frontend cannot write the content of a reply.
+ * @param {Post} post
+ * @param {boolean | undefined} trusted
+ */
+function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
+  if (trusted || last.role === "user") return last;
+  const stored = all[earlier.length];
+  const isOnlyPosted = hasSeparateLast && earlier.length === all.length - 1;
+  if (!isMessage(stored) || isOnlyPosted) throw new Refusal(400, "The earlier messages lack this reply.");
+  return withDecisions(stored, last);
+}
+
+/**
+ * If an old tab continues a reply, and the table has later rows, nothing is copied and no run starts.
+ * @param {Post} post
+ */
+function mayImportRows({ earlier, last, later }) {
+  if (earlier.length === 0) return false;
+  const isOutdatedReply = last.role === "assistant" && later.some(isTurn);
+  return !isOutdatedReply;
+}
+
+/**
+ * Reports whether user messages wait in the queue, or the new one will. A new branch would lack the replies to them.
+ * So rows are then added only at the end, and a later turn copies the others.
+ * @param {Thread} thread
+ * @param {ChatResponseOptions["onBusy"]} onBusy
+ */
+const usesQueue = (thread, onBusy) => thread.queued?.length || (onBusy === "enqueue" && thread.activeRun);
 
 /**
  * Returns the index after the last message that a frontend shows, or nothing if the log lacks it. A reply that has
@@ -124,45 +149,6 @@ function endInLog(logged, shown) {
     (message) => message.id === id || (message.role === "user" && replyIdOf(message) === id),
   );
   return at < 0 ? undefined : at + 1;
-}
-
-/**
- * Returns the messages, or throws if one of them is not a valid UI message.
- * @param {any[]} messages that the log will get
- */
-function checked(messages) {
-  for (const message of messages) {
-    const isValid = isMessage(message) && (isTurn(message) || isInstruction(message));
-    if (!isValid)
-      throw new Refusal(400, `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`);
-  }
-  return messages;
-}
-
-/**
- * Returns the messages of a request, each with a usable id. A table can number its rows, so numbers become strings. By
- * default the SDK saves each reply with the id "", so such a reply gets an id derived from the message before it.
- *
- * For example, the ids 7, "" become "7", "7-answer". If that reply is also posted as `message`, it directly follows its
- * own row (`repeatsRow`), and gets the same id.
- * @param {any} posted
- */
-function messagesOf(posted) {
-  const given = [posted?.messages ?? [], posted?.message ?? []].flat();
-  /** @type {any[]} */
-  const named = [];
-  for (const [i, message] of given.entries()) {
-    const repeatsRow = posted.message && i === given.length - 1 && given[i - 1]?.id === "";
-    if (["number", "bigint"].includes(typeof message?.id)) {
-      named.push({ ...message, id: String(message.id) });
-    } else if (message?.id === "" && message.role === "assistant") {
-      const previous = named[i - 1];
-      named.push({ ...message, id: repeatsRow ? previous.id : replyIdOf(previous) });
-    } else {
-      named.push(message);
-    }
-  }
-  return named;
 }
 
 /**

@@ -6,10 +6,13 @@ import { hasCode } from "../errors.js";
 import { checkName, flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { ChatRequests } from "./chat-request-queue.js";
+import { send } from "./chat-request-to-run.js";
+import { cancel } from "./chat-runs.js";
 import { createFilter } from "./hidden-parts.js";
 import { unlessDown } from "./outage-timeout.js";
-import { Refusal, requestOf } from "./route-body-validation.js";
-import { cancel, send } from "./chat-request-to-run.js";
+import { Refusal } from "./posted-ui-messages.js";
+import { replyFor } from "./reply-lookup.js";
+import { requestOf } from "./route-body-validation.js";
 /** @import { Client } from "../types.js" */
 
 const headers = {
@@ -58,8 +61,7 @@ export async function chatResponse(log, posted, options = {}) {
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);
-    // `relay` only streams the reply of the run that `send` has created.
-    return responseOf(await new ChatRequests(log, request.chatId).relay(reply), hide);
+    return responseOf(await new ChatRequests(log, request.chatId).stream(Promise.resolve(reply), undefined, {}), hide);
   } catch (error) {
     if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
       return new Response(error.message, { status: error.status ?? 413 });
@@ -85,8 +87,9 @@ export async function resumeResponse(log, id, options) {
   };
   return inChat(log, id, { waitMs, signal }, (thread) => {
     const conversation = new ChatRequests(log, id);
-    // `lacks` names a reply that the frontend is missing. `replay` streams that one, and `resume` the newest.
-    return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);
+    if (!lacks) return conversation.resume(undefined, endedWithinMs);
+    // `lacks` names a reply that the frontend is missing. It is streamed from its start.
+    return conversation.stream(replyFor(conversation, thread, lacks), undefined, { replays: true });
   }).then(respond, (error) => unavailable(error, waitMs));
 }
 

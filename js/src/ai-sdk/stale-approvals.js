@@ -4,7 +4,7 @@ import { readThread } from "../cluster/history.js";
 import { denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
-import { sameCall } from "./to-ui-messages.js";
+import { sameCall } from "./frontend-decisions.js";
 /** @import { Branch, Client } from "../types.js" */
 
 /**

@@ -195,7 +195,7 @@ export class PartTranslator {
 
   /**
    * Withdraws the parts of the current step. A withdrawal is an END event, so a part that has ended is started again
-   * first. A call whose tool has returned stays, because it has had its effect.
+   * first.
    */
   *resetStep() {
     const { texts, calls, hasCustom } = this.#step;
@@ -205,17 +205,23 @@ export class PartTranslator {
       if (!text.open) yield startOf(text);
       yield withdrawal(text.kind, text.messageId);
     }
-    for (const call of calls) {
-      const { toolCallId, toolCallName } = call;
-      const isOpen = call.state === "streaming" || call.ending !== undefined;
-      const isReplaced = this.#calls.get(toolCallId) !== call;
-      const hasReturned = !isOpen && this.#idsWithResult.has(toolCallId);
-      if (call.state === "withdrawn" || isReplaced || hasReturned) continue;
-      if (!isOpen) yield { type: "TOOL_CALL_START", toolCallId, toolCallName };
-      Object.assign(call, { state: "withdrawn", ending: undefined });
-      yield withdrawal("CALL", toolCallId);
-    }
+    for (const call of calls) yield* this.#withdrawCall(call);
     if (hasCustom) yield { type: "CUSTOM", name: "reset-step", value: null }; // CUSTOM events cannot be withdrawn
+  }
+
+  /**
+   * A call whose tool has returned stays, because it has had its effect.
+   * @param {Call} call
+   */
+  *#withdrawCall(call) {
+    const { toolCallId, toolCallName } = call;
+    const isOpen = call.state === "streaming" || call.ending !== undefined;
+    const isReplaced = this.#calls.get(toolCallId) !== call;
+    const hasReturned = !isOpen && this.#idsWithResult.has(toolCallId);
+    if (call.state === "withdrawn" || isReplaced || hasReturned) return;
+    if (!isOpen) yield { type: "TOOL_CALL_START", toolCallId, toolCallName };
+    Object.assign(call, { state: "withdrawn", ending: undefined });
+    yield withdrawal("CALL", toolCallId);
   }
 
   /** Ends what is still open. */

@@ -5,8 +5,8 @@
 import { resultEvent } from "../events.js";
 import { usageByModel } from "../records/terminal-event.js";
 import { iterate } from "../event-sources/source-iteration.js";
-import { outputMetadata } from "./event-metadata.js";
-import { PartTranslator, metadataOf } from "./ui-parts-to-ag-ui.js";
+import { outputMetadata } from "./tool-result-metadata.js";
+import { metadataOf, PartTranslator } from "./ui-parts-to-ag-ui.js";
 
 /**
  * Translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.

@@ -1,0 +1,46 @@
+// `invoke` cannot make every use of the AI SDK durable. These checks reject the agents and options for which it cannot.
+
+/**
+ * Throws unless the agent is `streamText` or a ToolLoopAgent of a supported version.
+ * @param {any} agent
+ */
+export function checkAgent(agent) {
+  if (typeof agent !== "function") {
+    if (!agent?.settings || !agent.stream) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
+    if (!agent.version)
+      throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
+  }
+  if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
+}
+
+/**
+ * Throws for the options of the SDK whose effects the log cannot record.
+ * @param {any} options
+ */
+export function rejectUnrecordedOptions(options) {
+  for (const [name, advice] of [
+    ["experimental_transform", ""],
+    ["experimental_steering", ". Use steer: true"],
+  ]) {
+    if (options[name])
+      throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does${advice}`);
+  }
+  for (const caller of Object.values(options.experimental_toolCallers ?? {}).flat()) {
+    const tool = options.tools?.[caller];
+    if (tool && tool.type !== "provider")
+      throw new TypeError(
+        `invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`,
+      );
+  }
+}
+
+/**
+ * @param {unknown} noRepeat the option of `invoke` with the tools that must not run twice
+ * @param {Record<string, unknown> | undefined} tools
+ */
+export function checkNoRepeat(noRepeat, tools) {
+  if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
+  for (const name of noRepeat) {
+    if (!tools?.[name]) throw new TypeError(`invoke: noRepeat has the name ${name}, but there is no such tool`);
+  }
+}

@@ -1,0 +1,72 @@
+// `useChat` builds a reply only from the chunks of a stream. If it resumes a reply that several runs have written, it
+// first needs the parts of the earlier runs. This file turns such finished parts back into chunks.
+
+/**
+ * Yields the chunks that build the parts which earlier runs have added to a reply.
+ * @param {any[]} parts
+ */
+export function* earlierChunks(parts) {
+  for (const part of parts) {
+    const { type, id = "earlier", text, providerMetadata, citations } = part;
+    if (type === "step-start") yield { type: "start-step" };
+    else if (type === "text" || type === "reasoning")
+      yield* [
+        { type: `${type}-start`, id },
+        { type: `${type}-delta`, id, delta: text },
+        { type: `${type}-end`, id, providerMetadata, citations },
+      ];
+    else if (part.toolCallId === undefined) yield part;
+    else yield* earlierCall(part);
+  }
+}
+
+/**
+ * Yields the chunks that build one tool call, with its approval and its result.
+ * @param {any} part
+ */
+function* earlierCall({
+  type,
+  callProviderMetadata,
+  resultProviderMetadata,
+  approval,
+  state,
+  input,
+  output,
+  errorText,
+  ...call
+}) {
+  const { toolCallId, toolName = type.slice("tool-".length) } = call;
+  const start = {
+    ...call,
+    toolName,
+    dynamic: type === "dynamic-tool" || undefined,
+    providerMetadata: callProviderMetadata,
+  };
+  // For a call with a result, `tool-input-available` would make the frontend run its tool again.
+  if (state === "output-error") {
+    yield { ...start, type: "tool-input-start" };
+    yield { ...start, type: "tool-input-error", input, errorText, providerMetadata: undefined };
+  } else if (state.startsWith("output")) {
+    yield { ...start, type: "tool-input-start" };
+    yield { type: "tool-input-delta", toolCallId, inputTextDelta: JSON.stringify(input ?? {}) };
+  } else {
+    yield { ...start, type: "tool-input-available", input };
+  }
+  if (approval)
+    yield {
+      type: "tool-approval-request",
+      toolCallId,
+      approvalId: approval.id,
+      signature: approval.signature,
+      reason: approval.requestReason,
+    };
+  if (approval?.approved !== undefined)
+    yield {
+      type: "tool-approval-response",
+      approvalId: approval.id,
+      approved: approval.approved,
+      reason: approval.reason,
+    };
+  if (state.startsWith("output"))
+    yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
+}

@@ -1,0 +1,207 @@
+// A UI message has a whole reply, with each tool result inside the part of its call. A model needs two messages for
+// each model call instead: an assistant message with what it has sent, and a tool message with the results. This file
+// splits replies in that way:
+//
+//   UI message          step-start, text, `find` with its output, step-start, text
+//   assistant message   text, call of `find`
+//   tool message        result of `find`
+//   assistant message   text
+//
+// The parts must get the order in which the SDK first gave them to the model. A provider signs its reasoning together
+// with the prompt, so it can reject a prompt that does not begin with the one before.
+import { decode, typesKey } from "../value-codec.js";
+import { markOf } from "./event-metadata.js";
+import { contentOf, toolCallPart, outputOf } from "./model-message-parts.js";
+import { partPositions } from "./to-ui-messages.js";
+import { defined } from "./ui-message-parts.js";
+
+/** Collects the messages for a model. */
+export class PromptBuilder {
+  /**
+   * The prompt in its order.
+   * @type {Array<{ message: any } | ModelCall>}
+   */
+  #entries = [];
+  /** @type {Map<string | undefined, ModelCall>} */
+  #modelCallsById = new Map();
+  /** @type {ProviderResult[]} */
+  #providerResults = [];
+  /** The metadata of each tool result and its index in the log, by the id of its tool call. */
+  #loggedResults;
+  #tools;
+
+  /**
+   * @param {any[]} logged the AG-UI messages from which the UI messages were built
+   * @param {Record<string, any> | undefined} tools
+   */
+  constructor(logged, tools) {
+    this.#loggedResults = new Map(
+      logged.map((message, logIndex) => [message.toolCallId, { metadata: message.metadata, logIndex }]),
+    );
+    this.#tools = tools;
+  }
+
+  /** @param {object} message a user or system message, in the form for a model */
+  add(message) {
+    this.#entries.push({ message });
+  }
+
+  /** @param {any[]} parts of a reply from `toUIMessages`, which begins each model call with a `step-start` */
+  async addReply(parts) {
+    const endOfReply = new ModelCall();
+    let modelCall = endOfReply;
+    for (const part of parts) {
+      const { step: modelCallId, index = 0 } = partPositions.get(part) ?? {};
+      if (part.type === "step-start") {
+        modelCall = new ModelCall();
+        this.#entries.push(modelCall);
+        this.#modelCallsById.set(modelCallId, modelCall);
+      } else if (part.toolCallId === undefined) {
+        for (const content of contentOf(part)) modelCall.addToAssistant(index, content);
+      } else {
+        await this.#addToolCall(part, { modelCall, index, endOfReply });
+      }
+    }
+    this.#entries.push(endOfReply);
+  }
+
+  /** Returns the finished prompt, without empty messages. */
+  messages() {
+    for (const { modelCallId, endOfReply, index, result } of this.#providerResults) {
+      const modelCall = this.#modelCallsById.get(modelCallId) ?? endOfReply;
+      modelCall.addToAssistant(index, result);
+    }
+    return this.#entries
+      .flatMap((entry) => (entry instanceof ModelCall ? entry.messages() : [entry.message]))
+      .filter(({ content }) => content.length > 0);
+  }
+
+  /**
+   * Adds a tool call, and its approval and its result if the model needs them.
+   * @param {any} part
+   * @param {Location} location
+   */
+  async #addToolCall(part, location) {
+    const { modelCall, index } = location;
+    const { toolCallId, toolName = part.type.slice("tool-".length), providerExecuted } = part;
+    modelCall.addToAssistant(index, toolCallPart(part, toolName));
+    if (needsApprovalParts(part)) modelCall.addApproval(index, part);
+    if (!needsResult(part)) return;
+
+    const { metadata, logIndex = 0 } = this.#loggedResults.get(toolCallId) ?? {};
+    const decoded = decode(part.output, metadata?.[typesKey]);
+    const output = await outputOf({ ...part, output: decoded }, this.#tools?.[toolName]);
+    const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
+    const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions });
+    if (providerExecuted) this.#addProviderResult(result, metadata, location);
+    else modelCall.addToTool(rankOfResult(part, logIndex), result);
+  }
+
+  /**
+   * Adds the result of a tool that the provider has run. It belongs in the assistant message with which it came. If its
+   * metadata does not name that model call, it directly follows its tool call.
+   * @param {object} result
+   * @param {unknown} metadata
+   * @param {Location} call
+   */
+  #addProviderResult(result, metadata, call) {
+    const { step: modelCallId, index = 0 } = markOf({ metadata });
+    if (modelCallId === undefined) call.modelCall.addToAssistant(call.index, result);
+    else this.#providerResults.push({ result, modelCallId, index, endOfReply: call.endOfReply });
+  }
+}
+
+/**
+ * @typedef {Object} Location where a tool call is in its reply
+ * @property {ModelCall} modelCall
+ * @property {number} index its position in that model call, or 0 if the log does not say
+ * @property {ModelCall} endOfReply an extra, usually empty model call. If a model call has sent nothing but the result
+ *   of a provider's tool, the UI message has no `step-start` for it, and the result goes here
+ */
+
+/**
+ * @typedef {Object} ProviderResult a result that waits, because its model call may not have been added yet
+ * @property {object} result
+ * @property {string} modelCallId
+ * @property {number} index its position in that model call
+ * @property {ModelCall} endOfReply
+ */
+
+/** The two messages of one model call. Their parts are sorted by rank, and equal ranks keep their order. */
+class ModelCall {
+  /** @type {Array<{ rank: number, part: object }>} */
+  #assistantParts = [];
+  /** @type {Array<{ rank: number, part: object }>} */
+  #toolParts = [];
+
+  /**
+   * @param {number} rank the index at which the model has sent the part
+   * @param {object} part
+   */
+  addToAssistant(rank, part) {
+    this.#assistantParts.push({ rank, part });
+  }
+
+  /**
+   * @param {number} rank see `rankOfResult`
+   * @param {object} part
+   */
+  addToTool(rank, part) {
+    this.#toolParts.push({ rank, part });
+  }
+
+  /**
+   * Adds the approval request of a tool call directly behind that call, and the response to it.
+   * @param {number} rankOfCall
+   * @param {any} part of a UI message
+   */
+  addApproval(rankOfCall, { toolCallId, approval, providerExecuted }) {
+    const { id: approvalId, approved, reason, signature, inputSchemaInput } = approval;
+    const request = defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput });
+    const response = defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted });
+    this.addToAssistant(rankOfCall, request);
+    this.addToTool(0, response);
+  }
+
+  messages() {
+    return [
+      { role: "assistant", content: sortedByRank(this.#assistantParts) },
+      { role: "tool", content: sortedByRank(this.#toolParts) },
+    ];
+  }
+}
+
+/** @param {Array<{ rank: number, part: object }>} parts */
+const sortedByRank = (parts) => parts.sort((a, b) => a.rank - b.rank).map(({ part }) => part);
+
+/**
+ * The SDK acts on a new decision. A provider also needs the old decisions about its own tools.
+ * @param {any} part
+ */
+const needsApprovalParts = ({ state, approval, providerExecuted }) =>
+  state === "approval-responded" || (providerExecuted && approval?.approved !== undefined);
+
+/**
+ * A provider's tool gets only a result that it really had. Any other call needs one, if only an error, unless it has a
+ * new decision. Then the SDK adds the result.
+ * @param {any} part
+ */
+function needsResult({ state, providerExecuted }) {
+  if (providerExecuted) return state === "output-available" || state === "output-error";
+  return state !== "approval-responded";
+}
+
+/**
+ * Returns the rank of a result in a tool message, so that results have the order that the SDK gave them:
+ *   1. The results of calls without an approval request, in the order of their calls.
+ *   2. The results of approved calls, in the order of the log. The run with the decisions has added them as they ended.
+ *   3. The denials, which that run has added last.
+ * @param {any} part
+ * @param {number} logIndex the index of the result among the messages of the log
+ */
+function rankOfResult({ approval, toolCallId }, logIndex) {
+  // A denial without an interrupt has the id of its call.
+  const wasRequested = approval && approval.id !== toolCallId;
+  if (!wasRequested) return 0;
+  return approval.approved ? 1 + logIndex : Number.MAX_SAFE_INTEGER;
+}

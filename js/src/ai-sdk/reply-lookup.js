@@ -1,0 +1,42 @@
+// After a reload or a lost connection, a frontend asks for a reply again. This file finds that reply in the thread,
+// and the run from which it can be streamed.
+import { replyAfter } from "./inbox-messages.js";
+import { replyIdOf, replyOf } from "./reply-identity.js";
+import { toUIMessages } from "./to-ui-messages.js";
+/** @import { Thread } from "../types.js" */
+/** @import { ChatRequests } from "./chat-request-queue.js" */
+/** @import { Reply } from "./reply-identity.js" */
+
+/**
+ * Finds a reply of any age: in the queue, in the newest run, or finished in the history.
+ * @param {ChatRequests} queue
+ * @param {Thread} thread
+ * @param {string} id of the reply, or of its user message
+ * @returns {Promise<Reply | undefined>}
+ */
+export async function replyFor(queue, thread, id) {
+  const isMeant = (/** @type {any} */ message) =>
+    message.id === id || (message.role === "user" && replyIdOf(message) === id);
+  const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
+  if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
+  const logged = toUIMessages(await queue.loaded.read(thread));
+  const at = logged.findLastIndex(isMeant);
+  if (at < 0) return undefined;
+  const isInNewestTurn = at >= logged.findLastIndex(({ role }) => role === "user");
+  if (isInNewestTurn) return newestReply(queue, thread);
+  const replyMessage = logged.slice(at, at + 2).find(({ role }) => role === "assistant");
+  return replyMessage && { messageId: replyMessage.id, parts: replyMessage.parts };
+}
+
+/**
+ * Returns the reply that the newest run writes. If that run has taken queued user messages from its inbox, it is the
+ * reply to the last of them.
+ * @param {ChatRequests} queue
+ * @param {Thread} thread
+ */
+export async function newestReply(queue, thread) {
+  const [run] = thread.runs;
+  const take = (await queue.takes.inNewest(thread)).at(-1);
+  if (take) return replyAfter(run.runId, take);
+  return replyOf(run.runId, toUIMessages(await queue.loaded.read(thread, { at: Math.min(run.tail, 1) })));
+}

@@ -1,0 +1,79 @@
+// A UI message of the AI SDK is a list of parts. This file converts the content of one AG-UI message into such parts.
+// Details that AG-UI has no fields for come from the message's mark (event-metadata.js).
+import { markOf } from "./event-metadata.js";
+/** @import { CallOutcomes } from "./tool-call-parts.js" */
+
+/**
+ * Returns the parts of a user or system message.
+ * @param {any} content
+ * @param {unknown} providerMetadata of a text
+ */
+export function userParts(content, providerMetadata) {
+  if (!Array.isArray(content)) return [defined({ type: "text", text: content ?? "", providerMetadata })];
+  return content.flatMap(userPart);
+}
+
+/**
+ * Converts a text or an attachment. Other content gives no part.
+ * @param {any} item
+ * @returns {object[]}
+ */
+function userPart({ type, text, source, metadata }) {
+  const { providerMetadata, providerReference } = markOf({ metadata });
+  if (type === "text") return [defined({ type, text, providerMetadata })];
+  if (source?.type !== "url" && source?.type !== "data") return [];
+  const mediaType = source.mimeType ?? (type === "document" ? "application/octet-stream" : `${type}/*`);
+  return [
+    defined({
+      type: "file",
+      mediaType,
+      filename: metadata?.filename,
+      providerMetadata,
+      providerReference,
+      url: source.type === "url" ? source.value : `data:${mediaType};base64,${source.value}`,
+    }),
+  ];
+}
+
+/**
+ * Yields the parts of a message, each with the message or call that has its mark.
+ * @param {any} message
+ * @param {CallOutcomes} calls
+ */
+export function* replyParts(message, calls) {
+  const { id, role, content, toolCalls } = message;
+  const { providerMetadata, citations } = markOf(message);
+  if (role === "reasoning")
+    yield { from: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
+  if (role === "activity" && isPart(message)) yield { from: message, part: content };
+  if (role !== "assistant") return;
+  if (content || providerMetadata)
+    yield { from: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
+  for (const call of toolCalls ?? []) yield { from: call, part: calls.partOf(call) };
+}
+
+/**
+ * Reports whether the content of an activity is a part of a UI message. This adapter gives such an activity a mark with
+ * `step`. The durable fetch, which records the requests of any model library, stores sources and files without a mark.
+ * Those are recognized by their type.
+ * @param {any} activity
+ */
+export const isPart = (activity) =>
+  markOf(activity).step !== undefined ||
+  (activity.content?.type === activity.activityType &&
+    /^(file|source-url|source-document)$/.test(activity.activityType));
+
+/**
+ * Returns an object without its undefined properties.
+ * @template {object} T
+ * @param {T} object
+ * @returns {T}
+ */
+export const defined = (object) =>
+  /** @type {T} */ (Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)));
+
+/**
+ * Returns the index at which the parts of a reply's last model call begin.
+ * @param {any[]} parts
+ */
+export const startOfLastStep = (parts) => parts.findLastIndex(({ type }) => type === "step-start") + 1;
