@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { after, describe, it } from "node:test";
-import { callsIn, readReply, rebuilt } from "../../js/src/models/reply-record.js";
+import { readReply } from "../../js/src/models/reply-reading.js";
+import { rebuildBody } from "../../js/src/models/reply-rebuilding.js";
+import { callsIn } from "../../js/src/models/reply-record.js";
 import { readRequest } from "../../js/src/models/request-recognition.js";
-import { unpacked } from "../../js/src/models/stream-compaction.js";
+import { unpackFrames } from "../../js/src/models/stream-packing.js";
 import { seedOffset } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 
@@ -42,7 +44,7 @@ async function read(format, stream, size = () => Infinity) {
     ),
   );
   heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
-  return { answer, heard, again: (await rebuilt(request, answer)).events.join("") };
+  return { answer, heard, again: (await rebuildBody(request, answer)).events.join("") };
 }
 
 async function generated(format, random) {
@@ -206,7 +208,7 @@ describe("real servers", () => {
 
   it("repeat the instructions, which the record must lack", async () => {
     const { answer } = await read("responses", (await generated("responses", randomOf(1))).stream);
-    assert.doesNotMatch(JSON.stringify([answer, await unpacked(answer.sent, answer.frames)]), /Be brief/);
+    assert.doesNotMatch(JSON.stringify([answer, await unpackFrames(answer.sent, answer.frames)]), /Be brief/);
   });
 
   it("block a prompt", async () => {

@@ -23,7 +23,7 @@ export type { Branch, Position, Thread } from "./cluster/history.js";
 export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
 export type { Clock } from "./lease/clock.js";
-export type { Format, Piece } from "./models/wire.js";
+export type { Format, Piece } from "./models/api-format.js";
 export type { ModelRequest } from "./models/request-recognition.js";
 export type { Note, Usage } from "./records/terminal-event.js";
 export type { Finished } from "./records/step-history.js";

@@ -1,12 +1,12 @@
-// The wire format of Anthropic's Messages API: how to read its requests and replies, and how to store and rebuild its
-// streams. `Format` in wire.js describes each function.
+// The format of Anthropic's Messages API: how to read its requests and replies, and how to store and rebuild its
+// streams. `Format` in api-format.js describes each function.
 //
 // A reply is a list of content blocks. A stream sends each block as a start event, many deltas and a stop event. These
 // are stored as one "block frame", `{ index, content_block, deltas }`, with the deltas concatenated. The other events,
 // such as `message_start`, are stored as they came, except `ping`. A block frame is the only frame without a `type`.
 import { tryParseJson } from "../json.js";
-import { isBuiltInBlock } from "./built-in-tools-and-citations.js";
-import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
+import { isBuiltInBlock, readExtras } from "./anthropic-extras.js";
+import { emptyObject, objectsIn, overlay, sum, textIn } from "./provider-json.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
@@ -22,19 +22,17 @@ export const anthropic = {
   name: "anthropic",
   provider: "anthropic",
   // Anthropic's path, Vertex AI's `:rawPredict` and `:streamRawPredict`, and Bedrock's `/model/…/invoke`.
-  path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict|\/model\/.+\/invoke)$/,
+  urlPath: /(\/messages|(?<!count-tokens):(streamR|r)awPredict|\/model\/.+\/invoke)$/,
   // On Vertex AI and Bedrock, the model is in the URL, and the body has `anthropic_version` instead.
-  accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
+  isRequest: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
   inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
-  joiner: () => new EventJoiner(),
-  // The original stream is stored, too, and stream-compaction.js joins its neighbouring deltas. The patterns match the
-  // paths of fields. `grows`: the fields whose texts are concatenated. `says`: all fields with output of the model. An
-  // event with other output, such as a signature, is not joined.
-  deltas: { grows: /^\.delta\.(text|thinking|partial_json)$/, says: /^\.delta\./ },
-  eventsOf: (stream) => stream.map(namedEvent),
+  newJoiner: () => new EventJoiner(),
+  // This tells stream-compaction.js which events of the original stream it can merge.
+  deltaPatterns: { concatenatedFields: /^\.delta\.(text|thinking|partial_json)$/, outputFields: /^\.delta\./ },
+  encodeEvents: (stream) => stream.map(namedEvent),
 
   // Generates a stream from the stored frames: each block frame becomes its start, its deltas and its stop again.
-  *streamOf(frames) {
+  *generateStream(frames) {
     for (const { deltas, ...frame } of frames) {
       if (frame.type) {
         yield frame;
@@ -62,6 +60,7 @@ export const anthropic = {
     objectsIn(content)
       .filter(({ type }) => type === "tool_use")
       .map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
+  extrasOf: readExtras,
   usageOf({ model, usage }) {
     // A reply can take several passes of a model, such as a compaction. Only `iterations` has the tokens of them all.
     const passes = objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]);
@@ -80,7 +79,7 @@ export const anthropic = {
 /**
  * Reads a message of a request. Anthropic sends tool results inside user messages.
  * @param {Json} message
- * @returns {import("./wire.js").Input[]}
+ * @returns {import("./api-format.js").Input[]}
  */
 function inputsIn({ role, content }) {
   const blocksOf = (/** @type {string} */ type) => objectsIn(content).filter((block) => block.type === type);

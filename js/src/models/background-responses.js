@@ -4,7 +4,7 @@
 // This file recognises retrievals, so that the durable fetch can make steps of them, as it does of other model calls.
 // The first retrieval that finds the finished reply puts it into the conversation.
 import { perObject } from "../platform/per-object-cache.js";
-import { earlierReplies } from "./step-names.js";
+import { earlierReplies } from "./recorded-model-calls.js";
 import { addressOf } from "./request-recognition.js";
 import { responses } from "./openai-responses.js";
 /** @import { Json, ModelRequest, Steps } from "../types.js" */
@@ -49,12 +49,7 @@ export function readRetrieval(steps, input, init) {
   if (!url || !id) return undefined;
   const method = init?.method ?? input.method ?? "GET";
   if (method.toUpperCase() !== "GET") return undefined;
-  // Find the response among those that earlier hosts have stored and those that this host has begun. The newest entry
-  // counts, because a later one can have `hasEnded`. The id in the URL can be percent-encoded.
-  const ofEarlierHosts = earlierReplies(steps).map(({ background }) => background);
-  const retrieves = [...ofEarlierHosts, ...backgroundsOf(steps).values()].findLast(
-    (background) => background && [background.id, encodeURIComponent(background.id)].includes(id),
-  );
+  const retrieves = findBackground(steps, id);
   if (!retrieves) return undefined;
   backgroundsOf(steps).set(retrieves.id, retrieves);
   const { model } = retrieves;
@@ -73,4 +68,17 @@ export function readRetrieval(steps, input, init) {
     signal: init?.signal ?? input.signal,
     retrieves,
   };
+}
+
+/**
+ * Finds a response among those that earlier hosts have stored and those that this host has begun. The newest entry
+ * counts, because a later one can have `hasEnded`.
+ * @param {Steps} steps
+ * @param {string} idInUrl it can be percent-encoded
+ */
+function findBackground(steps, idInUrl) {
+  const ofEarlierHosts = earlierReplies(steps).map(({ background }) => background);
+  return [...ofEarlierHosts, ...backgroundsOf(steps).values()].findLast(
+    (background) => background && [background.id, encodeURIComponent(background.id)].includes(idInUrl),
+  );
 }

@@ -10,9 +10,10 @@ import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
 import { earlierCallsOf } from "./calls-of-earlier-runs.js";
-import { extrasOf } from "./built-in-tools-and-citations.js";
-import { objectsIn } from "./wire.js";
-import { earlierReplies } from "./step-names.js";
+import { extrasOf } from "./reply-extras.js";
+import { objectsIn } from "./provider-json.js";
+import { earlierReplies } from "./recorded-model-calls.js";
+import { generatedCallId } from "./unique-tool-call-ids.js";
 /** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
@@ -21,6 +22,8 @@ import { earlierReplies } from "./step-names.js";
  * @property {number} at its index among the extras of the reply
  * @property {string} [messageId] missing for the result of a tool call from an earlier reply
  * @property {string} [callId]
+ *
+ * @typedef {{ steps: Steps, attempt: Attempt, liveEvents: import("./live-events.js").LiveEvents }} Writer
  */
 
 /** The limits for the extras that share an append with the step record. */
@@ -46,34 +49,22 @@ const openCallsOf = perObject(
 /**
  * Emits the small extras of a reply with the attempt of its step. It returns the fields that the stored reply needs for
  * `finishExtras`: the late extras, and the built-in tool calls without a result.
- * @param {{ steps: Steps, attempt: Attempt, liveEvents: import("./live-events.js").LiveEvents }} writer
+ * @param {Writer} writer
  * @param {ModelRequest} request
  * @param {Json} body
  * @param {string[]} callIds the ids of the reply's calls of the program's tools
  * @returns {Pick<Reply, "late" | "openCalls">}
  */
-export function emitExtras({ steps, attempt, liveEvents }, request, body, callIds) {
+export function emitExtras(writer, request, body, callIds) {
+  const { steps, attempt } = writer;
+  const chooseIds = idChooser(writer, callIds);
   const late = [];
   const openCalls = /** @type {Array<[unknown, string]>} */ ([]);
-  const takenCallIds = new Set(callIds);
   let chars = 0;
   let count = 0;
   for (const [at, extra] of extrasOf(request, body).entries()) {
-    const { activity, id, name } = extra;
-    // Choose the ids. An extra with a `name` is a tool call, one with an `activity` is a source or a file, and any
-    // other is the result of a tool call.
-    const ids = /** @type {ExtraIds} */ ({ at });
-    if (name) {
-      // Keep the provider's id if it is valid and unused. Otherwise derive one from the step's key and the position.
-      const isFree = typeof id === "string" && validCallId.test(id) && !takenCallIds.has(id) && !steps.hasCall(id);
-      ids.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`;
-      takenCallIds.add(ids.callId);
-      if (extra.result === undefined) openCalls.push([id, ids.callId]);
-    } else if (!activity) {
-      ids.callId = openCallsOf(steps).get(id) ?? String(id); // the result of an earlier call
-    }
-    if (activity) ids.messageId = liveEvents.newMessageId();
-    else if (name) ids.messageId = liveEvents.takeParentIdForBuiltInCall();
+    const ids = chooseIds(extra, at);
+    if (extra.name && extra.result === undefined) openCalls.push([extra.id, String(ids.callId)]);
     const events = eventsOf(extra, ids);
     chars += JSON.stringify(events).length;
     count += events.length;
@@ -86,6 +77,25 @@ export function emitExtras({ steps, attempt, liveEvents }, request, body, callId
     // `places` has the ids of the late extras, and `runId` the run that must append them.
     ...(late.length > 0 && { late: { runId: steps.runId, places: late } }),
     ...(openCalls.length > 0 && { openCalls }),
+  };
+}
+
+/**
+ * Returns a function that chooses the ids for each extra of one reply.
+ * @param {Writer} writer
+ * @param {string[]} programCallIds the ids of the reply's calls of the program's tools
+ * @returns {(extra: import("./reply-extras.js").Extra, at: number) => ExtraIds}
+ */
+function idChooser({ steps, attempt, liveEvents }, programCallIds) {
+  const takenIds = new Set(programCallIds);
+  return ({ activity, id, name }, at) => {
+    if (activity) return { at, messageId: liveEvents.newMessageId() }; // a source or a file
+    if (!name) return { at, callId: openCallsOf(steps).get(id) ?? String(id) }; // the result of an earlier call
+
+    const canKeepId = typeof id === "string" && validCallId.test(id) && !takenIds.has(id) && !steps.hasCall(id);
+    const callId = canKeepId ? id : generatedCallId(attempt.step, programCallIds.length + at);
+    takenIds.add(callId);
+    return { at, callId, messageId: liveEvents.takeParentIdForBuiltInCall() };
   };
 }
 
@@ -131,7 +141,7 @@ export async function builtInResults(steps, { input, previous_response_id, conve
 
 /**
  * Returns the AG-UI events of an extra.
- * @param {import("./built-in-tools-and-citations.js").Extra} extra
+ * @param {import("./reply-extras.js").Extra} extra
  * @param {ExtraIds} ids
  */
 function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {

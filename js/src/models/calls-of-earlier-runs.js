@@ -13,7 +13,7 @@ import { perObject } from "../platform/per-object-cache.js";
 import { workingAgents } from "../runtime/running-agent-registry.js";
 import { StepFailed } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
-import { objectsIn } from "./wire.js";
+import { objectsIn } from "./provider-json.js";
 /** @import { Json, Position, Scope, Steps } from "../types.js" */
 
 /**
@@ -192,17 +192,10 @@ export async function storeDenials(steps, scope) {
   const calls = await earlierCallsOf(steps);
   // Reports whether an earlier host of this run has begun the step with this name.
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
-  const denied = calls.filter(
-    ({ interruptState, hasBegun }) => (interruptState === "denied" || interruptState === "cancelled") && !hasBegun,
-  );
-  for (const call of denied) {
+  for (const call of calls.filter((open) => isDeniedOrCancelled(open) && !open.hasBegun)) {
     // An older version has passed this point without storing a denial. The replay must do the same.
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
-    // The step is always made, but it adds no result if the call has a denial already, or if its tool has begun.
-    const events =
-      call.hasDenial || steps.toolPlaces.has(call.id)
-        ? []
-        : [resultEvent(call.id, { status: "denied" }, { denied: true })];
+    const events = denialEventsOf(steps, call);
     await scope
       .step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
       // The log refuses it only if the call has a result.
@@ -211,4 +204,19 @@ export async function storeDenials(steps, scope) {
   }
   if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun))
     return scope.step("history:results", () => steps.position());
+}
+
+/** @param {EarlierCall} call */
+export const isDeniedOrCancelled = ({ interruptState }) =>
+  interruptState === "denied" || interruptState === "cancelled";
+
+/**
+ * The step of a denial is always made, but it adds no result if the call has a denial already, or if its tool has
+ * begun.
+ * @param {Steps} steps
+ * @param {EarlierCall} call
+ */
+function denialEventsOf(steps, { id, hasDenial }) {
+  if (hasDenial || steps.toolPlaces.has(id)) return [];
+  return [resultEvent(id, { status: "denied" }, { denied: true })];
 }

@@ -12,12 +12,13 @@ import { stepOptionsOf } from "../steps/argument-checks.js";
 import { warnOnce } from "../warnings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
 import { bindToMarks, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
-import { usageErrorResponse, runEndedResponse } from "./failures.js";
+import { usageErrorResponse, runEndedResponse } from "./failure-reporting.js";
 import { ModelCall } from "./model-call.js";
 import { patchQueues } from "./p-queue-patch.js";
 import { addressOf, readRequest } from "./request-recognition.js";
-import { withoutStaleThinking } from "./signed-thinking.js";
+import { withoutStaleThinking } from "./stale-thinking.js";
 import { fetchUseOf } from "./unused-fetch-warning.js";
+/** @import { Caller } from "./run-binding.js" */
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
@@ -56,48 +57,19 @@ export function createDurableFetch(options) {
  *   import("../../models.js").Fetch}
  */
 function buildFetch(functionName, options) {
-  const {
-    fetch: customFetch,
-    retry,
-    timeoutMs: limit,
-    silent,
-    storeInstructions,
-  } = checkOptions(functionName, options);
-  if (customFetch !== undefined && typeof customFetch !== "function")
-    throw optionError("fetch", "a function", customFetch);
-  if (/** @type {any} */ (retry)?.when !== undefined)
-    throw new TypeError(`runlog: the retry of ${functionName} takes only attempts and delayMs`);
-  const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
-  const flags = {
-    silent: flagOf("silent", silent) ?? false,
-    storeInstructions: flagOf("storeInstructions", storeInstructions),
-  };
-  const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, ...flags };
-  // `checked.retry` can have the default delay of steps, which must not replace that of model requests.
-  if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
-
+  const { customFetch, settings } = readOptions(functionName, options);
   return async (input, given) => {
     if (given && alreadyHandled in given) return (customFetch ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) =>
       (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [alreadyHandled]: true }));
-    if (!followsAwait && !isBound())
-      warnOnce(
-        "durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)",
-      );
-    // `caller` has the steps and the scope of the running code. It is undefined outside all runs, and "ended" if the
-    // run or the step is over. Nothing can be stored then, so a model request gets an error, and any other request
-    // passes.
+    warnIfNoAsyncContext();
+
+    // Outside a running agent, nothing can be stored.
     const caller = callerOf();
-    if (caller === "ended")
-      return readRequest(input, given).then(({ request, init }) =>
-        request ? turn().then(() => usageErrorResponse(endedText)) : send(init),
-      );
-    // `format` is set if the URL is that of a model API. The flag prevents the warning about an unused fetch.
-    if (caller && addressOf(input).format) fetchUseOf(caller.steps).hasRequest = true;
-    // `scope.outer` is the step around this code. Here an adapter of a framework has made it for this very model call.
-    if (caller?.scope.outer?.isModelCall) return send(given);
-    if (addressOf(input).format) warnIfUnbound(caller);
-    if (!caller) return send(given);
+    if (caller === "ended") return respondAfterEnd(input, given, send);
+    if (addressOf(input).format) checkUse(caller);
+    if (!caller || isInAdapterStep(caller)) return send(given);
+
     // Only a request in a known format, or a poll for a background response of OpenAI, can become a step.
     const { steps, scope } = caller;
     const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
@@ -109,6 +81,7 @@ function buildFetch(functionName, options) {
       );
     if (isUnread) fetchUseOf(steps).hasRequest = true;
     if (!request) return send(init);
+
     // The agent can have imported p-queue since it began, so patch that again.
     if (steps.globalHooks && functionName !== "fetchFor") patchQueues();
     // The agent has returned, and this request comes too late, for example from a queue.
@@ -128,5 +101,65 @@ function buildFetch(functionName, options) {
     ).start();
   };
 }
+
+/**
+ * @param {"fetchFor" | "createDurableFetch"} functionName
+ * @param {import("../../models.js").DurableFetchOptions} [options]
+ */
+function readOptions(functionName, options) {
+  const {
+    fetch: customFetch,
+    retry,
+    timeoutMs: limit,
+    silent,
+    storeInstructions,
+  } = checkOptions(functionName, options);
+  if (customFetch !== undefined && typeof customFetch !== "function")
+    throw optionError("fetch", "a function", customFetch);
+  if (/** @type {any} */ (retry)?.when !== undefined)
+    throw new TypeError(`runlog: the retry of ${functionName} takes only attempts and delayMs`);
+  const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
+  const flags = {
+    silent: flagOf("silent", silent) ?? false,
+    storeInstructions: flagOf("storeInstructions", storeInstructions),
+  };
+  const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, ...flags };
+  // `checked.retry` can have the default delay of steps, which must not replace that of model requests.
+  if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
+  return { customFetch, settings };
+}
+
+function warnIfNoAsyncContext() {
+  if (followsAwait || isBound()) return;
+  warnOnce(
+    "durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)",
+  );
+}
+
+/**
+ * Serves a call of `fetch` whose run or step is over. A model request gets an error, and any other request passes.
+ * @param {unknown} input
+ * @param {RequestInit | undefined} given
+ * @param {(init: RequestInit | undefined) => Promise<Response>} send
+ */
+const respondAfterEnd = (input, given, send) =>
+  readRequest(input, given).then(({ request, init }) =>
+    request ? turn().then(() => usageErrorResponse(endedText)) : send(init),
+  );
+
+/**
+ * Handles the warnings for a request to a model API: its run does use the fetch, but may not be the right run.
+ * @param {Caller | undefined} caller
+ */
+function checkUse(caller) {
+  if (caller) fetchUseOf(caller.steps).hasRequest = true;
+  if (!isInAdapterStep(caller)) warnIfUnbound(caller);
+}
+
+/**
+ * Reports whether the adapter of a framework has already made a step for this very model call.
+ * @param {Caller | undefined} caller
+ */
+const isInAdapterStep = (caller) => caller?.scope.outer?.isModelCall;
 
 export const durableFetch = /* @__PURE__ */ createDurableFetch();

@@ -10,9 +10,11 @@ import { digest } from "../platform/digest.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
 import { conversationOf, storeDenials } from "./calls-of-earlier-runs.js";
 import { frameworks } from "./framework-histories.js";
-import { wasRequested } from "./step-names.js";
+import { wasRequested } from "./recorded-model-calls.js";
 import { responses } from "./openai-responses.js";
-import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./signed-thinking.js";
+import { isAsSigned } from "./signed-thinking.js";
+import { registerThinking } from "./stale-thinking.js";
+import { hasThinking, withoutThinking } from "./thinking-blocks.js";
 /** @import { PromptQuery } from "../cluster/prompt.js" */
 /** @import { Json, Steps } from "../types.js" */
 
@@ -36,6 +38,36 @@ export async function historyFor(run, api, options) {
   if (Object.hasOwn(frameworks, api))
     return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
   const scope = scopeOf(run);
+  const { maxChars, model, withThinking } = checkArguments(api, options);
+  await scope.ready();
+  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
+  // This run can add results to the tool calls of earlier runs. The prompt has those up to a stored log position, so
+  // that every host gets the same prompt. `steps.keep` keeps the run open during a request.
+  const resultsEnd = await storeDenials(steps, scope);
+  const conversation = await steps.keep(() => conversationOf(steps));
+  const query = { format: api, maxChars, model, resultsHead: resultsEnd?.runId, resultsAt: resultsEnd?.at };
+  const prompt = await steps.keep(() => promptAsFirstSent(steps, query, conversation));
+  if (hasOnlyInstructionsLeft(prompt)) throw optionError("maxChars", "large enough for the newest message", maxChars);
+  if (api === "anthropic" && hasThinking(prompt.messages)) {
+    // Keep the thinking if it still follows the messages that it was signed with. `registerThinking` registers it, so
+    // that the durable fetch can also check it against the system prompt and the tools of each request.
+    if (withThinking && (await isAsSigned(prompt.messages, conversation)))
+      registerThinking(steps, prompt.messages, conversation);
+    else prompt.messages = withoutThinking(prompt.messages);
+  }
+  const [messagesField, systemField] = requestFields[api];
+  return /** @type {any} */ ({
+    [messagesField]: prompt.messages,
+    ...(prompt.system && { [systemField]: prompt.system }),
+  });
+}
+
+/**
+ * Throws if an argument of `historyFor` is invalid, and returns the options with their defaults.
+ * @param {string} api
+ * @param {Parameters<typeof historyFor>[2]} options
+ */
+function checkArguments(api, options) {
   const { maxChars = maxCharsLimit, thinking, model } = checkOptions("historyFor", options);
   if (!Object.hasOwn(requestFields, api))
     throw optionError(
@@ -47,32 +79,15 @@ export async function historyFor(run, api, options) {
     throw optionError("maxChars", `a whole number from ${minCharsLimit} to ${maxCharsLimit}`, maxChars);
   if (model !== undefined && (typeof model !== "string" || model === ""))
     throw optionError("model", "the name of a model", model);
-  const withThinking = flagOf("thinking", thinking ?? true) ?? false;
-  await scope.ready();
-  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
-  // This run can add results to the tool calls of earlier runs. The prompt has those up to a stored log position, so
-  // that every host gets the same prompt. `steps.keep` keeps the run open during a request.
-  const resultsEnd = await storeDenials(steps, scope);
-  const conversation = await steps.keep(() => conversationOf(steps));
-  const query = { format: api, maxChars, model, resultsHead: resultsEnd?.runId, resultsAt: resultsEnd?.at };
-  const prompt = await steps.keep(() => promptAsFirstSent(steps, query, conversation));
-  // `omitted` counts the messages that did not fit into `maxChars`. Here only instructions are left.
-  if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
-    throw optionError("maxChars", "large enough for the newest message", maxChars);
-  }
-  if (api === "anthropic" && hasThinking(prompt.messages)) {
-    // Keep the thinking if it still follows the messages that it was signed with. `expectThinking` registers it, so
-    // that the durable fetch can also check it against the system prompt and the tools of each request.
-    if (withThinking && (await isAsSigned(prompt.messages, conversation)))
-      expectThinking(steps, prompt.messages, conversation);
-    else prompt.messages = withoutThinking(prompt.messages);
-  }
-  const [messagesField, systemField] = requestFields[api];
-  return /** @type {any} */ ({
-    [messagesField]: prompt.messages,
-    ...(prompt.system && { [systemField]: prompt.system }),
-  });
+  return { maxChars, model, withThinking: flagOf("thinking", thinking ?? true) ?? false };
 }
+
+/**
+ * Reports whether no message but the instructions has fitted into `maxChars`.
+ * @param {{ omitted: number, messages: Json[] }} prompt `omitted` counts the messages that did not fit
+ */
+const hasOnlyInstructionsLeft = ({ omitted, messages }) =>
+  omitted > 0 && messages.every(({ role }) => role === "system" || role === "developer");
 
 /**
  * Returns the prompt in the form that earlier hosts of this run have sent. For the Responses API, an older version of

@@ -54,11 +54,7 @@ export class LiveEvents {
     if (!delta && !signature && !redacted) return;
 
     const id = this.#messageIdFor(kind, block);
-    // Redacted thinking has no text, only encrypted data. That data goes into the metadata field that the AI SDK uses.
-    const metadata = redacted
-      ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } }
-      : undefined;
-    this.#attempt.say(kind, id, delta, metadata);
+    this.#attempt.say(kind, id, delta, redactedMetadataOf(redacted));
     if (signature || redacted) this.#thinkingIds.set(signature || redacted, id);
     if (signature)
       this.#attempt.emit({
@@ -71,7 +67,7 @@ export class LiveEvents {
 
   /**
    * Writes the calls of the program's tools. Call it after all text of the reply.
-   * @param {Required<import("./wire.js").Call>[]} calls
+   * @param {Required<import("./api-format.js").Call>[]} calls
    */
   emitToolCalls(calls) {
     const parentMessageId = this.#parentIdForToolCall();
@@ -131,3 +127,10 @@ export class LiveEvents {
     return this.#current?.kind === "TEXT" ? this.#current.id : this.newMessageId();
   }
 }
+
+/**
+ * Redacted thinking has no text, only encrypted data. That data goes into the metadata field that the AI SDK uses.
+ * @param {string | undefined} redactedData
+ */
+const redactedMetadataOf = (redactedData) =>
+  redactedData ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData } } } } : undefined;

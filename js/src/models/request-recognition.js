@@ -1,15 +1,14 @@
 // The durable fetch sees only the arguments of `fetch`. This file decides from the URL and the body whether they are a
-// request to a model, and in which provider's format. It also removes a request's credentials from error messages.
+// request to a model, and in which provider's format.
 import { isObject, tryParseJson } from "../json.js";
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat-completions.js";
-import { objectsIn } from "./wire.js";
 import { gemini } from "./gemini.js";
 import { responses } from "./openai-responses.js";
 
 /**
  * @typedef {Object} ModelRequest
- * @property {import("./wire.js").Format} format
+ * @property {import("./api-format.js").Format} format
  * @property {URL} url
  * @property {Record<string, any>} body
  * @property {string} [model]
@@ -28,7 +27,7 @@ const formats = [chat, responses, anthropic, gemini];
  * @param {string} name
  */
 export const formatNamed = (name) =>
-  /** @type {import("./wire.js").Format} */ (formats.find((format) => format.name === name));
+  /** @type {import("./api-format.js").Format} */ (formats.find((format) => format.name === name));
 
 /** The APIs of Bedrock that runlog cannot read. They have a format of their own, or binary streams. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
@@ -47,7 +46,7 @@ export function addressOf(input) {
   if (!URL.canParse(address)) return { url: undefined, format: undefined };
   const url = new URL(address);
   const pathname = url.pathname.replace(/%3A/gi, ":").replace(/\/$/, "");
-  return { url, format: formats.find(({ path }) => path.test(pathname)) };
+  return { url, format: formats.find(({ urlPath }) => urlPath.test(pathname)) };
 }
 
 /**
@@ -61,73 +60,67 @@ export function addressOf(input) {
 export async function readRequest(input, init) {
   const { url, format } = addressOf(input);
   const given = init?.body ?? undefined;
-  if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
+  if (!url || !isPost(input, init) || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
-  // Read the body. It is a string in `init`, or belongs to a Request, or is anything else that `fetch` accepts.
-  /** @type {string | ArrayBuffer} */
-  let bytes;
-  if (typeof given === "string") bytes = given;
-  else if (given === undefined && input.clone) bytes = await input.clone().arrayBuffer();
-  else bytes = await new Response(given).arrayBuffer();
+  const bytes = typeof given === "string" ? given : await readBytes(input, given);
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);
   const body = tryParseJson(text);
-  // A Blob and URLSearchParams can be read twice, and they set the content type, so they stay.
-  const resendableInit = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
+  const resendableInit = withResendableBody(init, bytes);
   if (!isObject(body)) return { init: resendableInit };
-  // The URL fits a format, but the body does not. Bedrock's `/invoke` also serves models of other makers. A body with
-  // `messages` or `prompt` is a request to one of those.
-  if (!format.accepts(body))
-    return {
-      init: resendableInit,
-      isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body),
-    };
+  if (!format.isRequest(body)) return { init: resendableInit, isUnread: isOtherBedrockModel(url, body) };
 
-  // Gemini asks for a stream by its URL. Without `alt=sse`, the frames come as one JSON list. The other APIs have the
-  // field `stream` in the body.
+  const request = { format, url, body, model: modelOf(url, body), text, ...streamingOf(format, url, body) };
+  return { request: { ...request, ...headersAndSignalOf(input, init) }, init: resendableInit };
+}
+
+/** @type {(input: any, init?: RequestInit) => boolean} */
+const isPost = (input, init) => (init?.method ?? input.method)?.toUpperCase() === "POST";
+
+/** @type {(input: any, init?: RequestInit) => Pick<ModelRequest, "headers" | "signal">} */
+const headersAndSignalOf = (input, init) => ({
+  headers: new Headers(init?.headers ?? input.headers),
+  signal: init?.signal ?? input.signal,
+});
+
+/**
+ * Reads a body that belongs to a Request, or is anything else that `fetch` accepts.
+ * @param {any} input
+ * @param {BodyInit | undefined} body
+ * @returns {Promise<ArrayBuffer>}
+ */
+const readBytes = (input, body) =>
+  (body === undefined && input.clone ? input.clone() : new Response(body)).arrayBuffer();
+
+/**
+ * Replaces a body that has been read. A Blob and URLSearchParams can be read twice, and they set the content type, so
+ * they stay.
+ * @param {RequestInit | undefined} init
+ * @param {string | ArrayBuffer} bytes
+ */
+const withResendableBody = (init, bytes) =>
+  init?.body instanceof Blob || init?.body instanceof URLSearchParams ? init : { ...init, body: bytes };
+
+/**
+ * Bedrock's `/invoke` also serves models of other makers than Anthropic. Their requests have `messages` or `prompt`.
+ * @param {URL} url
+ * @param {ModelRequest["body"]} body
+ */
+const isOtherBedrockModel = (url, body) => url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body);
+
+/** @type {(url: URL, body: ModelRequest["body"]) => string | undefined} */
+const modelOf = (url, body) => body.model ?? modelInPath.exec(url.pathname)?.[1];
+
+/**
+ * Gemini asks for a stream by its URL. Without `alt=sse`, the frames come as one JSON list. The other APIs have the
+ * field `stream` in the body.
+ * @param {ModelRequest["format"]} format
+ * @param {URL} url
+ * @param {ModelRequest["body"]} body
+ */
+function streamingOf(format, url, body) {
   const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname);
   const isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
   const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;
-  const model = body.model ?? modelInPath.exec(url.pathname)?.[1];
-  return {
-    request: {
-      format,
-      url,
-      body,
-      model,
-      text,
-      streams,
-      isList,
-      headers: new Headers(init?.headers ?? input.headers),
-      signal: init?.signal ?? input.signal,
-    },
-    init: resendableInit,
-  };
-}
-
-/**
- * Returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
- * @param {string} text
- * @param {ModelRequest} request
- */
-export function redactCredentials(text, { url, headers, body }) {
-  // The MCP servers that the provider calls have keys, too.
-  const settings = objectsIn([body.tools, body.mcp_servers].flat())
-    .flatMap((server) => Object.entries({ ...server, ...server.headers }))
-    .filter(([, value]) => typeof value === "string");
-  const values = [...headers, ...url.searchParams, ...settings]
-    .filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name))
-    .map(([, value]) => value);
-  // "Bearer KEY" also counts word by word. A value below 8 characters is a dummy key, and could be a normal word.
-  const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username]
-    .filter((key) => key.length >= 8)
-    .concat(url.password || []);
-  // An error can quote a key as it is, from a URL, or from JSON.
-  const forms = keys.flatMap((key) => [
-    key,
-    encodeURIComponent(key),
-    JSON.stringify(key).slice(1, -1),
-    key.replaceAll("/", "\\/"),
-  ]);
-  return forms.reduce((rest, form) => rest.replaceAll(form, "[redacted]"), text);
+  return { streams, isList };
 }

@@ -5,6 +5,7 @@ import { optionError } from "../options/value-checks.js";
 import { currentMarks, withContext, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agent-registry.js";
 import { markSymbol } from "../steps/scope.js";
+import { isOfSummary } from "../steps/summary-steps.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Scope, Steps } from "../types.js" */
 
@@ -71,6 +72,13 @@ export function callerOf() {
   if (!mark || mark.run.returnsEvents) return undefined;
   return steps && scope ? { steps, scope } : "ended";
 }
+
+/**
+ * Reports whether a scope is inside a tool, where model calls stay out of the conversation. The step that summarises a
+ * history counts as a tool for the same reason. `prefix` has the names of the enclosing steps, as in `tool:ID#1/`.
+ * @param {Scope} scope
+ */
+export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|execute|call):/.test(prefix);
 
 /**
  * Warns if a call takes its run from the async context while another agent is working that has not bound its run. The

@@ -1,121 +1,173 @@
 // A provider's library must get the same stream on each host, so a step stores the frames (JSON events) of the stream.
-// Most frames are deltas with a few characters each, so this file saves space in two ways:
-//
-//   - `StreamFrames` merges consecutive deltas that differ only in their text: "Hel" and "lo" become "Hello". A frame
-//     with unknown output stays as it came
-//   - `packed` replaces long values with references into the merged reply, which is stored anyway, and compresses the
-//     rest
-import { isObject } from "../json.js";
-import { fromBase64, toBase64 } from "../value-codec.js";
+// Most frames are deltas with a few characters each. To save space, this file merges consecutive deltas that differ
+// only in their text: "Hel" and "lo" become "Hello". A frame with unknown output stays as it came.
 /** @import { Json } from "../types.js" */
 
 /**
- * @typedef {Object} DeltaForm describes the deltas of one API. The patterns match the path of a field in a frame,
- *   without list indexes, such as `.choices.delta.content`
- * @property {RegExp} grows the fields that are concatenated: texts, and their lists of `logprobs`
- * @property {RegExp} [counts] the fields of which only the newest value matters, such as a sequence number
- * @property {RegExp} [lanes] the indexes of choices and tool calls. Their deltas can alternate, so each combination of
- *   indexes is a "lane" that is merged separately
- * @property {RegExp} says the fields with the model's output. A frame with an unknown field among these is not merged
- * @property {RegExp} [types] matches the `type` of the frames that can be deltas
- * @typedef {{ holder: Json, name: string, grows: boolean }} Slot the field `holder[name]` of a frame, which merging
- *   changes. If it `grows`, values are concatenated. Otherwise the newest value counts
+ * @typedef {Object} DeltaPatterns describes the deltas of one API. A pattern for fields matches the path of a field in
+ *   a frame, without list indexes, such as `.choices.delta.content`
+ * @property {RegExp} concatenatedFields the texts, and their lists of `logprobs`
+ * @property {RegExp} [latestValueFields] those of which only the newest value matters, such as a sequence number
+ * @property {RegExp} [indexFields] the indexes of choices and tool calls. Their deltas can alternate, so each
+ *   combination of indexes is merged separately
+ * @property {RegExp} outputFields all output of the model. A frame with output that is not concatenated is not merged
+ * @property {RegExp} [eventTypes] matches the `type` of the frames that can be deltas
+ *
+ * @typedef {Object} MergedField the field `holder[name]` of a frame, which merging changes
+ * @property {Json} holder
+ * @property {string} name
+ * @property {boolean} isConcatenated otherwise the newest value counts
+ *
+ * @typedef {Object} Delta a frame that can be merged
+ * @property {string} indexes the values of its `indexFields`
+ * @property {MergedField[]} mergedFields
+ * @property {string} fingerprint of all but the values of those fields. Deltas with the same one can be merged
  */
 
 /** The fields that servers repeat beside each delta. They are not output, so they do not prevent merging. */
 const labels = /\.(role|id|type|index|format|channel|closed|thought)$/;
 
-/** The only field of a reference. It has the path of an equal value in the joined reply. */
-const referenceField = "runlog.same";
-
-/** Values up to this length get no reference. The compression deals with them. */
-const shortChars = 300;
-
-/** The limits before and after the compression. A larger stream is not stored, but rebuilt from the merged reply. */
-const maxChars = 4_000_000;
-const maxBytes = 300_000;
-
 /** Collects the frames of one stream. */
 export class StreamFrames {
   /** @type {Json[]} */
   frames = [];
-  #form;
+  #patterns;
   /**
-   * The last delta of each lane, into which the next one can be merged.
-   * @type {Map<string, { kind: string, slots: Slot[] }>}
+   * The deltas into which the next ones can be merged, by their `indexes`.
+   * @type {Map<string, Delta>}
    */
   #lastDeltas = new Map();
 
-  /** @param {DeltaForm} form */
-  constructor(form) {
-    this.#form = form;
+  /** @param {DeltaPatterns} patterns */
+  constructor(patterns) {
+    this.#patterns = patterns;
   }
 
   /** @param {Json} given */
   add(given) {
     // Later deltas are merged into the frame, so work on a copy.
     const frame = JSON.parse(JSON.stringify(given));
-    const delta = deltaIn(frame, this.#form);
-    const last = delta && this.#lastDeltas.get(delta.lane);
-    if (!last || last.kind !== delta.kind) {
+    const delta = new DeltaReader(this.#patterns).read(frame);
+    if (!delta) {
+      // This frame is a barrier: no later delta is merged into a frame before it.
       this.frames.push(frame);
-      // A frame that is not a delta is a barrier: no later delta is merged into a frame before it.
-      if (delta) this.#lastDeltas.set(delta.lane, delta);
-      else this.#lastDeltas.clear();
+      this.#lastDeltas.clear();
       return;
     }
-    // Merge the frame into the last delta of its lane. Deltas of one kind have the same slots, in the same order.
-    for (const [at, { holder, name, grows }] of last.slots.entries()) {
-      const value = delta.slots[at].holder[name];
-      if (grows && Array.isArray(value)) holder[name].push(...value);
-      else holder[name] = grows ? holder[name] + value : value;
+    const last = this.#lastDeltas.get(delta.indexes);
+    if (last?.fingerprint === delta.fingerprint) {
+      mergeInto(last, delta);
+    } else {
+      this.frames.push(frame);
+      this.#lastDeltas.set(delta.indexes, delta);
     }
   }
 }
 
 /**
- * Analyses a frame, and returns undefined if it cannot be merged. Otherwise it returns its lane, its slots, and its
- * `kind`: a fingerprint of all but the values of the slots. Deltas with the same kind can be merged.
- * @param {Json} frame
- * @param {DeltaForm} form
+ * Merges a delta into one with the same fingerprint. The two have the same fields, in the same order.
+ * @param {Delta} last
+ * @param {Delta} next
  */
-function deltaIn(frame, form) {
-  if (form.types?.test(frame.type) === false) return undefined;
-  const slots = /** @type {Slot[]} */ ([]);
-  const kind = /** @type {unknown[]} */ ([]);
-  // The paths of the fields whose values will be concatenated. A frame without any is not a delta.
-  const grown = new Set();
-  let lane = "";
+function mergeInto(last, next) {
+  for (const [index, { holder, name, isConcatenated }] of last.mergedFields.entries()) {
+    const value = next.mergedFields[index].holder[name];
+    if (!isConcatenated) holder[name] = value;
+    else if (Array.isArray(value)) holder[name].push(...value);
+    else holder[name] += value;
+  }
+}
+
+/** Walks through the fields of one frame. Each `#read…` method reports whether the frame can still be merged. */
+class DeltaReader {
+  #patterns;
+  #indexes = "";
+  /** @type {MergedField[]} */
+  #mergedFields = [];
+  /** @type {unknown[]} */
+  #fingerprint = [];
+  #concatenatedPaths = new Set();
+
+  /** @param {DeltaPatterns} patterns */
+  constructor(patterns) {
+    this.#patterns = patterns;
+  }
+
   /**
-   * Walks a part of the frame, fills the variables above, and reports whether all fields are known.
-   * @type {(holder: Json, outer: string) => boolean}
+   * @param {Json} frame
+   * @returns {Delta | undefined} undefined if the frame cannot be merged
    */
-  const isKnown = (holder, outer) =>
-    Object.entries(holder).every(([name, value]) => {
-      const path = Array.isArray(holder) ? outer : `${outer}.${name}`;
-      const isEmpty = value === null || value.length === 0;
-      const isGrowingField = !isEmpty && !Array.isArray(holder) && form.grows.test(path);
-      const hasExpectedType = path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string";
-      const grows = isGrowingField && hasExpectedType;
-      kind.push([name, grows]);
-      // The field is a slot, so its value is not a part of `kind`.
-      if (grows || form.counts?.test(path)) {
-        slots.push({ holder, name, grows });
-        if (!grows) return true;
-        if (grown.has(path)) return false; // one frame has several deltas for this text
-        grown.add(path);
-        return true;
-      }
-      // Any other list or object is walked in turn. In a list of text parts, neighbours are joined first.
-      if (Array.isArray(value) && form.grows.test(`${path}.text`)) joinParts(value);
-      if (!isEmpty && typeof value === "object") return isKnown(value, path);
-      // Any other value must be equal in deltas that are merged. If it is output of the model, the frame is not merged.
-      kind.push(value);
-      if (form.lanes?.test(path)) lane += ` ${value}`;
-      return isEmpty || !form.says.test(path) || labels.test(path);
-    });
-  const isDelta = isKnown(frame, "") && grown.size > 0;
-  return isDelta ? { kind: JSON.stringify(kind), lane, slots } : undefined;
+  read(frame) {
+    if (this.#patterns.eventTypes?.test(frame.type) === false) return undefined;
+    if (!this.#readFields(frame, "") || this.#concatenatedPaths.size === 0) return undefined;
+    return { indexes: this.#indexes, mergedFields: this.#mergedFields, fingerprint: JSON.stringify(this.#fingerprint) };
+  }
+
+  /**
+   * @param {Json} holder an object or a list
+   * @param {string} path of the holder
+   * @returns {boolean}
+   */
+  #readFields(holder, path) {
+    const isList = Array.isArray(holder);
+    return Object.keys(holder).every((name) => this.#readField(holder, name, isList ? path : `${path}.${name}`));
+  }
+
+  /**
+   * @param {Json} holder
+   * @param {string} name
+   * @param {string} path of the field
+   */
+  #readField(holder, name, path) {
+    const { concatenatedFields, latestValueFields } = this.#patterns;
+    const value = holder[name];
+    const isConcatenated = !Array.isArray(holder) && concatenatedFields.test(path) && canConcatenate(value, path);
+    this.#fingerprint.push([name, isConcatenated]);
+    if (isConcatenated || latestValueFields?.test(path))
+      return this.#readMergedField({ holder, name, isConcatenated }, path);
+
+    const isListOfTexts = Array.isArray(value) && concatenatedFields.test(`${path}.text`);
+    if (isListOfTexts) joinParts(value);
+    if (typeof value === "object" && !isEmpty(value)) return this.#readFields(value, path);
+    return this.#readFixedValue(value, path);
+  }
+
+  /**
+   * @param {MergedField} field
+   * @param {string} path
+   */
+  #readMergedField(field, path) {
+    this.#mergedFields.push(field);
+    if (!field.isConcatenated) return true;
+    if (this.#concatenatedPaths.has(path)) return false; // one frame has several deltas for this text
+    this.#concatenatedPaths.add(path);
+    return true;
+  }
+
+  /**
+   * Reads a value that must be equal in deltas that are merged. If it is output of the model, merging would lose it.
+   * @param {unknown} value
+   * @param {string} path
+   */
+  #readFixedValue(value, path) {
+    const { indexFields, outputFields } = this.#patterns;
+    this.#fingerprint.push(value);
+    if (indexFields?.test(path)) this.#indexes += ` ${value}`;
+    return isEmpty(value) || !outputFields.test(path) || labels.test(path);
+  }
+}
+
+/** @param {any} value */
+const isEmpty = (value) => value === null || value.length === 0;
+
+/**
+ * Reports whether a field has content of the expected type: a list for `logprobs`, and otherwise a string.
+ * @param {unknown} value
+ * @param {string} path
+ */
+function canConcatenate(value, path) {
+  if (isEmpty(value)) return false;
+  return path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string";
 }
 
 /**
@@ -134,64 +186,4 @@ function joinParts(parts) {
     const [removed] = parts.splice(at, 1);
     parts[at - 1].text += removed.text;
   }
-}
-
-/**
- * Returns the frames of a stream, compressed and as base64. It returns undefined if they are too large, if they contain
- * the name of the reference field, or if this runtime cannot compress.
- * @param {Json[]} sent the frames as `StreamFrames` has collected them
- * @param {Json[]} joined the merged reply, into which the references point
- */
-export async function packed(sent, joined) {
-  if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${referenceField}":`)) return undefined;
-  /** @type {Map<string, Array<string | number>>} */
-  const paths = new Map();
-  // This first walk replaces nothing. It only collects the path of each long value, by the value's JSON.
-  replaceLongValues(joined, [], (json, path) => {
-    paths.set(json, path);
-  });
-  const text = JSON.stringify(
-    replaceLongValues(sent, [], (json) => (paths.has(json) ? { [referenceField]: paths.get(json) } : undefined)),
-  );
-  if (text.length > maxChars) return undefined;
-  const bytes = new Uint8Array(await pipeThrough(new CompressionStream("deflate"), text).arrayBuffer());
-  return bytes.length <= maxBytes ? toBase64(bytes) : undefined;
-}
-
-/**
- * The inverse of `packed`.
- * @param {string} stored
- * @param {Json[]} joined
- * @returns {Promise<Json[]>}
- */
-export async function unpacked(stored, joined) {
-  const text = await pipeThrough(new DecompressionStream("deflate"), fromBase64(stored)).text();
-  return JSON.parse(text, (_, value) => {
-    // A reference looks like `{ "runlog.same": [0, "choices", 0] }`. Follow its path in the merged reply.
-    const path = value?.[referenceField];
-    const target = path?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined);
-    return target ?? value;
-  });
-}
-
-/** @type {(transform: any, content: any) => Response} */
-const pipeThrough = (transform, content) => new Response(new Response(content).body?.pipeThrough(transform));
-
-/**
- * Copies JSON, and replaces the long values for which a function returns something.
- * @param {any} value
- * @param {Array<string | number>} path
- * @param {(json: string, path: Array<string | number>) => unknown} replacement
- * @returns {any}
- */
-function replaceLongValues(value, path, replacement) {
-  const json = JSON.stringify(value) ?? "";
-  if (json.length <= shortChars) return value;
-  const inner = (/** @type {unknown} */ part, /** @type {string | number} */ key) =>
-    replaceLongValues(part, [...path, key], replacement);
-  const replaced = replacement(json, path);
-  if (replaced !== undefined) return replaced;
-  if (isObject(value))
-    return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part, name)]));
-  return Array.isArray(value) ? value.map(inner) : value;
 }

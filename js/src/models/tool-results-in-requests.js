@@ -1,8 +1,9 @@
 // A request to a model repeats the earlier tool calls and their results. This file finds the tool call of each result
 // in such a request, and converts the content of a result from the provider's form into that of AG-UI.
 import { canonicalJson, isObject, tryParseJson } from "../json.js";
+import { digest } from "../platform/digest.js";
 /** @import { Json } from "../types.js" */
-/** @import { Input, Result, SentCall } from "./wire.js" */
+/** @import { Input, Result, SentCall } from "./api-format.js" */
 
 /**
  * @typedef {Object} SentResult a result, with what its request says about the call
@@ -16,7 +17,7 @@ import { canonicalJson, isObject, tryParseJson } from "../json.js";
  * Returns a string that is equal for two tool calls with the same name and arguments.
  * @param {{ name: unknown, args: unknown }} call
  */
-export const keyOf = ({ name, args }) =>
+export const nameAndArgsOf = ({ name, args }) =>
   canonicalJson([name, (typeof args === "string" ? (tryParseJson(args) ?? args) : args) || {}]);
 
 /**
@@ -46,6 +47,14 @@ export function resultsIn(inputs) {
 }
 
 /**
+ * Returns a digest of the number of tool results in a request, and of the last one. It changes with each turn of an
+ * agent loop.
+ * @param {SentResult[]} results
+ */
+export const resultsDigestOf = async (results) =>
+  results.length > 0 ? (await digest(canonicalJson([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
+
+/**
  * Returns the content of a result for AG-UI: a string, or a list of parts if the result has a file.
  * @param {Result} result
  */
@@ -70,26 +79,30 @@ function textOf(part) {
  */
 function fileIn(part) {
   if (!isObject(part)) return undefined;
-  const { type, image_url, input_audio, source } = part;
-  const file = part.file ?? part;
-  // OpenAI: Chat Completions and the Responses API
+  if (["image_url", "input_image", "input_audio", "file", "input_file"].includes(part.type)) return openAiFileIn(part);
+  const isOfAnthropic = (part.type === "image" || part.type === "document") && part.source?.type !== "text";
+  return isOfAnthropic ? anthropicFileIn(part) : geminiFileIn(part);
+}
+
+/** @param {Json} part of Chat Completions or of the Responses API */
+function openAiFileIn(part) {
+  const { type, image_url, input_audio } = part;
   if (type === "image_url") return fileOf("image", { url: image_url?.url });
   if (type === "input_image") return fileOf("image", { url: image_url, id: part.file_id });
   if (type === "input_audio")
     return fileOf("audio", { mimeType: `audio/${input_audio?.format}`, data: input_audio?.data });
-  if (type === "file" || type === "input_file")
-    return fileOf("document", { url: file.file_data ?? file.file_url, id: file.file_id });
-  // Anthropic
-  if ((type === "image" || type === "document") && source?.type !== "text") {
-    return fileOf(type, {
-      mimeType: source?.media_type,
-      data: source?.data,
-      url: source?.url,
-      id: source?.file_id,
-      provider: "anthropic",
-    });
-  }
-  // Gemini
+  const file = part.file ?? part;
+  return fileOf("document", { url: file.file_data ?? file.file_url, id: file.file_id });
+}
+
+/** @param {Json} part */
+function anthropicFileIn({ type, source }) {
+  const { media_type: mimeType, data, url, file_id: id } = source ?? {};
+  return fileOf(type, { mimeType, data, url, id, provider: "anthropic" });
+}
+
+/** @param {Json} part */
+function geminiFileIn(part) {
   const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data;
   const mimeType = media?.mimeType ?? media?.mime_type;
   const kind = /^(image|audio|video)\//.exec(mimeType)?.[1] ?? "document";

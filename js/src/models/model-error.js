@@ -1,23 +1,10 @@
 // A request of the durable fetch to a model can fail: with an HTTP error, with an error inside a reply, or without a
-// whole reply. The first half of this file turns each of these into a ModelError, which says whether a retry can help.
-// After the last attempt, the step stores that error. The second half builds the response that the provider's library
-// gets from the stored error, so the library sees the same failure on every host.
-import { RunlogError } from "../errors.js";
+// whole reply. This file turns each of these into a ModelError, which says whether a retry can help. After the last
+// attempt, the step stores that error. "The library" is the provider's SDK that has called `fetch`.
 import { tryParseJson } from "../json.js";
-import { endedText } from "./run-binding.js";
-import { objectsIn } from "./wire.js";
-import { gemini } from "./gemini.js";
-import { dataEvent, namedEvent } from "./sse.js";
-/** @import { Format, Json, Scope } from "../types.js" */
-
-/**
- * @typedef {Object} Failure what a step record keeps of a ModelError
- * @property {string} message the body of the response
- * @property {number} [status]
- * @property {string | number} [code]
- * @property {number} [retryAfterMs]
- * @property {string} [requestId]
- */
+import { textOf } from "../steps/errors.js";
+import { objectsIn } from "./provider-json.js";
+/** @import { Json } from "../types.js" */
 
 /** The code of a ModelError that the library gets as an HTTP error. */
 const refusedCode = "model_refused";
@@ -53,15 +40,6 @@ export class ModelError extends Error {
   }
 }
 
-/** @param {number} status */
-const isTransient = (status) => status === 408 || status === 409 || status === 429 || status >= 500;
-
-/**
- * Returns the field `error` of a response body. Gemini can wrap the body in a list.
- * @param {string} body
- */
-const errorInBody = (body) => [tryParseJson(body)].flat()[0]?.error;
-
 /**
  * Returns the error for a response with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
  * @param {Response} response
@@ -80,6 +58,15 @@ export async function errorOfResponse(response) {
     requestId: headers.get("x-request-id") ?? headers.get("request-id") ?? undefined,
   });
 }
+
+/**
+ * Returns the field `error` of a response body. Gemini can wrap the body in a list.
+ * @param {string} body
+ */
+export const errorInBody = (body) => [tryParseJson(body)].flat()[0]?.error;
+
+/** @param {number} status */
+const isTransient = (status) => status === 408 || status === 409 || status === 429 || status >= 500;
 
 /**
  * Returns how many milliseconds the provider asks to wait before a retry, if it says so.
@@ -103,19 +90,28 @@ function delayOf(headers, error) {
  * @param {Json} frame
  */
 export function throwErrorIn(frame) {
-  const [choice] = objectsIn(frame.choices);
-  const hasFailed = frame.type === "response.failed" || frame.status === "failed" || choice?.finish_reason === "error";
-  let found = frame.error || frame.response?.error || choice?.error;
-  if (!found && frame.type === "error") found = frame;
-  if (!found && hasFailed) found = "the provider reports that the reply has failed";
-  if (!found) return;
-  const error = typeof found === "object" ? found : { message: String(found) };
+  const reported = errorReportedBy(frame);
+  if (!reported) return;
+  const error = typeof reported === "object" ? reported : { message: String(reported) };
   const status = statusOf(error);
   throw new ModelError(JSON.stringify({ error }), {
     status,
     transient: isTransient(status),
     retryAfterMs: delayOf(new Headers(), error),
   });
+}
+
+/**
+ * Returns the error in a frame or a body, as an object or a text. Each provider has its own field for it.
+ * @param {Json} frame
+ */
+function errorReportedBy(frame) {
+  const [choice] = objectsIn(frame.choices);
+  const error = frame.error || frame.response?.error || choice?.error;
+  if (error) return error;
+  if (frame.type === "error") return frame;
+  const hasFailed = frame.type === "response.failed" || frame.status === "failed" || choice?.finish_reason === "error";
+  return hasFailed ? "the provider reports that the reply has failed" : undefined;
 }
 
 /**
@@ -138,6 +134,31 @@ export const noReplyError = (message, status = 502, transient = true) =>
   new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
 
 /**
+ * Converts any error, such as that of a broken connection, into a ModelError.
+ * @param {any} error
+ */
+export function asModelError(error) {
+  // `fetch` says only "fetch failed". The real reason is in the cause.
+  const cause = error?.cause?.errors?.[0] ?? error?.cause;
+  const reasons = [error, cause].filter(Boolean).map((link) => link.message || textOf(link));
+  return error instanceof ModelError ? error : noReplyError(`no whole reply from the model: ${reasons.join(": ")}`);
+}
+
+/**
+ * Returns the error for a request that the library has aborted.
+ * @param {boolean} hasStream whether it had got the headers of a stream. The status 200 tells a later host so
+ */
+export function abortedError(hasStream) {
+  const status = hasStream ? 200 : undefined;
+  const error = new ModelError("the library has aborted the request", { status, transient: false });
+  error.code = abortedCode;
+  return error;
+}
+
+/** @param {{ status?: number }} failure the stored form of an `abortedError` */
+export const wasAbortedInStream = ({ status }) => status === 200;
+
+/**
  * Calls a function that reads a frame of a reply. A TypeError means that the frame has an unexpected shape. It becomes
  * a permanent failure, because a retry would cost tokens and fail again.
  * @template T
@@ -151,77 +172,4 @@ export function readOrFail(read) {
       ? noReplyError(`runlog cannot read this reply: ${error.message}`, 502, false)
       : error;
   }
-}
-
-/**
- * Returns the headers with the provider's request id, under the names of both OpenAI and Anthropic.
- * @param {Failure} failure
- */
-export const requestIdHeaders = ({ requestId }) =>
-  requestId ? { "x-request-id": requestId, "request-id": requestId } : undefined;
-
-/**
- * Returns the response that the library gets for a failure.
- * @param {Failure} failure
- */
-export function responseFor(failure) {
-  const { message, status = 502, retryAfterMs } = failure;
-  const headers = new Headers({
-    ...requestIdHeaders(failure),
-    "content-type": tryParseJson(message) === undefined ? "text/plain" : "application/json",
-    "x-should-retry": "false",
-  });
-  if (retryAfterMs !== undefined) headers.set("retry-after", String(Math.ceil(retryAfterMs / 1000)));
-  return new Response(message, { status, headers });
-}
-
-/**
- * Returns an HTTP 400 response for a misuse of the durable fetch. A library would take an exception for a broken
- * connection, and retry.
- * @param {string} text
- */
-export const usageErrorResponse = (text) =>
-  responseFor({
-    status: 400,
-    message: JSON.stringify({
-      message: `runlog: ${text}`,
-      error: { type: "runlog_error", message: `runlog: ${text}` },
-    }),
-  });
-
-/**
- * Returns the response to a request that has waited in a queue until its run or step had ended. After an exception, the
- * library would retry for minutes, and block the queue for other runs.
- * @param {Scope} scope
- */
-export const runEndedResponse = (scope) =>
-  // `refuse` slows a loop of late calls down, and then rejects. After too many such calls, it never settles.
-  scope.refusals.refuse(undefined, true).catch(() => usageErrorResponse(endedText));
-
-/**
- * Fails the whole agent with an error, and returns that error. Throwing is not enough, because a library can catch it.
- * @param {Scope} scope
- * @param {string} code
- * @param {string} message
- */
-export function failRun(scope, code, message) {
-  const error = new RunlogError(code, message);
-  // Walk from the caller's scope, through the steps around it, up to the scope of the agent.
-  let root = scope;
-  while (root.outer) root = root.outer.parent;
-  root.crash(error);
-  return error;
-}
-
-/**
- * Returns the event that ends a stream after a failure. Each SDK throws when it reads it.
- * @param {Failure} failure
- * @param {Format} format
- */
-export function errorEventFor({ message, status = 502 }, format) {
-  const found = errorInBody(message);
-  const error = { type: "api_error", code: String(status), message, ...(typeof found === "object" && found) };
-  return format === gemini
-    ? dataEvent({ error: { ...error, code: status } })
-    : namedEvent({ type: "error", sequence_number: 0, error });
 }

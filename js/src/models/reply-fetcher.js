@@ -1,0 +1,193 @@
+// The work inside the step of a model call. Each attempt sends the request to the provider, writes the reply into the
+// conversation while it arrives, and returns the value for the step record. A failed attempt throws a ModelError, which
+// the step retries or stores. "The library" is the provider's SDK that has called `fetch`.
+import { markOf } from "../conversation/rejected-attachments.js";
+import { abortWith } from "../platform/abort-signals.js";
+import { longestTimerMs } from "../platform/timers.js";
+import { anthropic } from "./anthropic.js";
+import { backgroundsOf, isUnfinished } from "./background-responses.js";
+import { builtInResults, emitExtras } from "./built-in-tool-events.js";
+import { earlierCallsOf } from "./calls-of-earlier-runs.js";
+import { LiveEvents } from "./live-events.js";
+import { abortedError, asModelError, brokeOffCode, errorOfResponse, noReplyError } from "./model-error.js";
+import { isEventStream, keptHeaders, readReply } from "./reply-reading.js";
+import { bodyOf, callsIn } from "./reply-record.js";
+import { redactCredentials } from "./credential-redaction.js";
+import { thinkingMetadataOf } from "./signed-thinking.js";
+import { pairingOf } from "./tool-result-pairing.js";
+/** @import { Attempt, Json } from "../types.js" */
+/** @import { CallContext, PromptDigests } from "./model-call.js" */
+/** @import { Reply } from "./reply-record.js" */
+
+export class ReplyFetcher {
+  /**
+   * The reply, if this host has fetched it. Unlike in the step record, its long texts are never references.
+   * @type {Reply | undefined}
+   */
+  liveReply;
+  #context;
+  #send;
+
+  /**
+   * @param {CallContext} context
+   * @param {(signal: AbortSignal) => Promise<Response>} send
+   */
+  constructor(context, send) {
+    this.#context = context;
+    this.#send = send;
+  }
+
+  /**
+   * Makes one attempt, and returns the reply in the form for the step record.
+   * @param {Attempt} attempt
+   * @param {PromptDigests} digests
+   */
+  async fetch(attempt, digests) {
+    const { steps, request, settings, library } = this.#context;
+    const { signal, release } = attemptSignal(
+      [attempt.step.signal, library.abortController.signal],
+      settings.timeoutMs,
+    );
+    // A retry emits these results again. That is harmless, because the log drops a second result of a tool call.
+    for (const result of await builtInResults(steps, request.body)) steps.stream(result);
+    const hasPrompt = !request.retrieves; // a poll for a background response has none
+    // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
+    if (hasPrompt) attempt.mark = await markOf(messagesIn(request.body), request.model, steps.expectedModels);
+    try {
+      if (settings.storeInstructions && hasPrompt)
+        await attempt.storeInstructions({ model: request.model, ...request.body });
+      signal.throwIfAborted();
+      const response = await this.#send(signal);
+      if (!response.ok) throw await errorOfResponse(response);
+      const reply = await this.#readResponse(attempt, response, digests);
+      const headers = library.streamHeaders ?? reply.headers;
+      this.liveReply = asStored({ ...reply, headers, signedWith: digests.setup, ...attempt.mark });
+      return attempt.fitted(this.liveReply);
+    } catch (error) {
+      throw this.#failureFor(signal.aborted ? signal.reason : error);
+    } finally {
+      release();
+    }
+  }
+
+  /**
+   * @param {Attempt} attempt
+   * @param {Response} response
+   * @param {PromptDigests} digests
+   * @returns {Promise<Reply>}
+   */
+  #readResponse(attempt, response, digests) {
+    const { request, library } = this.#context;
+    if (isEventStream(request, response)) library.openStream(keptHeaders(response));
+    if (request.retrieves) return this.#readPoll(attempt, response, digests, request.retrieves);
+    return this.#readAndEmit(attempt, response, digests);
+  }
+
+  /**
+   * Reads a reply, and writes it into the conversation unless the model call is silent.
+   * @param {Attempt} attempt
+   * @param {Response} response
+   * @param {PromptDigests} digests
+   * @returns {Promise<Reply>}
+   */
+  async #readAndEmit(attempt, response, digests) {
+    const { steps, scope, request, isSilent } = this.#context;
+    const { model } = request;
+    const liveEvents = isSilent ? undefined : new LiveEvents(attempt);
+    const takenIds = isSilent ? undefined : pairingOf(steps).callsWithoutResult;
+    const reply = await readReply(request, response, attempt.step, liveEvents, takenIds, () => earlierCallsOf(steps));
+    this.#throwIfStreamIsMissing(reply);
+    const body = bodyOf(request, reply);
+    const calls = callsIn(request, reply);
+
+    // OpenAI can reply in the background. There is nothing to emit yet: a later poll brings the reply.
+    if (isUnfinished(request, reply.body)) {
+      const background = { id: body.id, model, isSilent };
+      backgroundsOf(steps).set(body.id, background);
+      return { ...reply, background };
+    }
+    if (!liveEvents) return reply;
+
+    // The texts have been streamed already. Emit the rest of the reply.
+    const callIds = calls.map(({ id }) => id);
+    const extras = emitExtras({ steps, attempt, liveEvents }, request, body, callIds);
+    liveEvents.emitToolCalls(calls);
+    if (request.format === anthropic)
+      liveEvents.addThinkingMetadata(await thinkingMetadataOf(scope, request.body, body));
+    const askedAt = calls.length > 0 ? digests.results : undefined;
+    return { ...reply, ...extras, model, messageId: attempt.id, askedAt };
+  }
+
+  /** @param {Reply} reply */
+  #throwIfStreamIsMissing(reply) {
+    if (this.#context.library.hasStream && !reply.frames)
+      throw new Error("the reply is no stream, unlike that of an earlier attempt");
+  }
+
+  /**
+   * Reads the response to a poll for a background response of OpenAI. Only the first poll that finds the finished reply
+   * emits events and counts tokens.
+   * @param {Attempt} attempt
+   * @param {Response} response
+   * @param {PromptDigests} digests
+   * @param {import("./background-responses.js").Background} background
+   */
+  async #readPoll(attempt, response, digests, background) {
+    const { request } = this.#context;
+    const isInProgress = !isEventStream(request, response) && isUnfinished(request, await response.clone().json());
+    if (isInProgress || background.hasEnded) {
+      const stepWithoutUsage = { key: attempt.step.key, usage: () => {} };
+      return readReply(request, response, stepWithoutUsage);
+    }
+    // Set the flag before the await, so that a parallel poll does not emit the reply, too.
+    background.hasEnded = true;
+    try {
+      return { ...(await this.#readAndEmit(attempt, response, digests)), background };
+    } catch (error) {
+      background.hasEnded = false;
+      throw error;
+    }
+  }
+
+  /**
+   * Converts any error of an attempt into the ModelError that the step record stores.
+   * @param {unknown} error
+   */
+  #failureFor(error) {
+    const { request, library } = this.#context;
+    if (library.abortController.signal.aborted) return abortedError(library.hasStream);
+    const failure = asModelError(error);
+    failure.message = redactCredentials(failure.message, request);
+    if (!library.streamHeaders) return failure;
+    // The library reads a stream already, so the error must go into that stream.
+    const [requestId] = Object.values(library.streamHeaders); // the only header that is kept
+    return Object.assign(failure, { code: brokeOffCode, requestId });
+  }
+}
+
+/**
+ * Returns a signal that aborts with any of the given ones, or after a timeout. `release` removes listeners and timer.
+ * @param {AbortSignal[]} signals
+ * @param {number | undefined} timeoutMs
+ */
+function attemptSignal(signals, timeoutMs) {
+  const controller = new AbortController();
+  const unfollows = signals.map((signal) => abortWith(signal, controller));
+  const timeOut = () => controller.abort(noReplyError(`the model has not responded within ${timeoutMs} ms`, 504));
+  const timer = timeoutMs && setTimeout(timeOut, Math.min(timeoutMs, longestTimerMs));
+  const release = () => {
+    clearTimeout(timer);
+    for (const unfollow of unfollows) unfollow();
+  };
+  return { signal: controller.signal, release };
+}
+
+/** @param {Json} body of a request to any of the APIs */
+const messagesIn = (body) => body.messages ?? body.input ?? body.contents;
+
+/**
+ * The round trip through JSON gives this host the same value as a later host reads.
+ * @param {object} reply
+ * @returns {Reply}
+ */
+const asStored = (reply) => JSON.parse(JSON.stringify(reply));

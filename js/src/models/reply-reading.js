@@ -1,0 +1,184 @@
+// Reads the response of a model provider into the value that the step stores (see reply-record.js). While it reads, it
+// passes the model's output on to the live events of the run, and reports the token usage. A frame is one JSON event of
+// a stream.
+import { shortIdOf } from "../conversation/call-ids.js";
+import { canonicalJson, isObject } from "../json.js";
+import { isUnfinished } from "./background-responses.js";
+import { noReplyError, readOrFail, throwErrorIn } from "./model-error.js";
+import { sum } from "./provider-json.js";
+import { generateStream, setEchoedFields } from "./reply-rebuilding.js";
+import { bodyOf } from "./reply-record.js";
+import { done, framesOf } from "./sse.js";
+import { StreamFrames } from "./stream-compaction.js";
+import { packFrames } from "./stream-packing.js";
+import { hasCallsWithIds, replaceRepeatedIds, reserveCallIds } from "./unique-tool-call-ids.js";
+/** @import { Attempt, Json, ModelRequest } from "../types.js" */
+/** @import { Reply } from "./reply-record.js" */
+
+/**
+ * @typedef {Pick<Attempt["step"], "key" | "usage">} Step
+ * @typedef {Pick<import("./live-events.js").LiveEvents, "stream">} LiveEvents
+ */
+
+/**
+ * Reads a response with the status 200. It throws unless that is a whole reply.
+ * @param {ModelRequest} request
+ * @param {Response} response
+ * @param {Step} step
+ * @param {LiveEvents} [liveEvents]
+ * @param {Set<string>} [takenIds] the ids that the reply's tool calls must not have. Their ids are added to it
+ * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] returns the tool calls of earlier runs that can still
+ *   get a result. Their ids must not be reused either
+ * @returns {Promise<Reply>}
+ */
+export async function readReply(
+  request,
+  response,
+  step,
+  liveEvents,
+  takenIds = new Set(),
+  earlierCalls = async () => [],
+) {
+  const { format } = request;
+  /** @type {Reply} */
+  const reply = { format: format.name, headers: keptHeaders(response) };
+  const json = isEventStream(request, response) ? undefined : await response.json();
+  const originalStream = new StreamFrames(format.deltaPatterns);
+  if (isObject(json)) reply.body = readBody(request, json, step, liveEvents);
+  else reply.frames = await readStream(request, framesIn(response, json), originalStream, step, liveEvents);
+
+  const hasNewIds = hasCallsWithIds(reply) && replaceRepeatedIds(request, reply, step, await earlierCalls());
+  const body = bodyOf(request, reply);
+  const sentIds = format.callsOf(body).map(({ id }) => id);
+  const shortIds = await Promise.all(sentIds.map((id) => shortIdOf(id) ?? id));
+  const callIds = reserveCallIds(shortIds, takenIds, step);
+  if (callIds.some((id, index) => id !== sentIds[index])) reply.callIds = callIds;
+
+  const echoed = echoedFieldsIn(request, body);
+  if (echoed.length > 0) reply.echoed = echoed;
+  setEchoedFields([body, ...originalStream.frames.map((frame) => frame.response)], echoed, {});
+  // If ids were replaced, the original stream still has the old ids. So it must not be stored.
+  if (!reply.frames || hasNewIds || canBeGenerated(request, originalStream.frames, reply.frames)) return reply;
+  return { ...reply, sent: await packFrames(originalStream.frames, reply.frames) };
+}
+
+/**
+ * Returns the only header that is stored: the provider's request id.
+ * @param {Response} response
+ */
+export const keptHeaders = ({ headers }) =>
+  Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
+
+/**
+ * Reports whether a response is a stream. If the request asks for one, all but JSON counts, because some servers do not
+ * name the type.
+ * @param {ModelRequest} request
+ * @param {Response} response
+ */
+export const isEventStream = ({ streams }, { headers }) =>
+  streams
+    ? !/\bjson\b/i.test(headers.get("content-type") ?? "")
+    : /event-stream/i.test(headers.get("content-type") ?? "");
+
+/**
+ * Reads a reply without a stream, and returns it.
+ * @param {ModelRequest} request
+ * @param {Json} body
+ * @param {Step} step
+ * @param {LiveEvents} [liveEvents]
+ */
+function readBody(request, body, step, liveEvents) {
+  const isFinished = !isUnfinished(request, body); // the provider may still work on it in the background
+  if (isFinished) countTokens(step, request, body);
+  throwUnlessReply(request, body);
+  if (isFinished) for (const piece of request.format.piecesOf(body)) liveEvents?.stream(piece);
+  return body;
+}
+
+/**
+ * Throws if a JSON body is an error, or is not a reply in the format of its request.
+ * @param {ModelRequest} request
+ * @param {Json} body
+ */
+function throwUnlessReply({ format, retrieves }, body) {
+  // A program that retrieves a background response gets it even if it has failed, because the program expects that.
+  if (!retrieves) throwErrorIn(body);
+  if (format.isReply(body)) return;
+  // A body with `usage` does come from a model, but has a form that this package does not know.
+  if (body.usage) throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, false);
+  throw new Error("the body is not the reply of a model");
+}
+
+/**
+ * Returns the frames of a stream. They come as one JSON list, or as server-sent events.
+ * @param {Response} response
+ * @param {unknown} json its body, if that is JSON
+ */
+const framesIn = (response, json) => (Array.isArray(json) ? json : framesOf(/** @type {any} */ (response.body)));
+
+/**
+ * Reads a stream, and returns its frames with their deltas merged. It throws if the stream ends before the reply.
+ * @param {ModelRequest} request
+ * @param {Iterable<Json> | AsyncIterable<Json | typeof done>} frames
+ * @param {StreamFrames} originalStream collects the frames as the provider has sent them
+ * @param {Step} step
+ * @param {LiveEvents} [liveEvents]
+ */
+async function readStream(request, frames, originalStream, step, liveEvents) {
+  const joiner = request.format.newJoiner();
+  let isDone = false;
+  try {
+    for await (const frame of frames) {
+      isDone = frame === done;
+      if (frame === done) break;
+      throwErrorIn(frame);
+      originalStream.add(frame);
+      for (const piece of readOrFail(() => joiner.add(frame))) liveEvents?.stream(piece);
+      if (joiner.isOver) break;
+    }
+  } finally {
+    countTokens(step, request, request.format.bodyOf(joiner.frames)); // half a reply has a price, too
+  }
+  if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the reply");
+  return joiner.frames;
+}
+
+/**
+ * Returns the names of the fields in which a reply repeats its request. They need not be stored.
+ * @param {ModelRequest} request
+ * @param {Json} body of the reply
+ */
+function echoedFieldsIn(request, body) {
+  const isInRequest = (/** @type {string} */ name) => (request.body[name] ?? null) !== null;
+  return request.format.echoedFields?.filter((name) => isInRequest(name) && name in body) ?? [];
+}
+
+/**
+ * Reports whether the joined frames give exactly the original stream again, which then need not be stored.
+ * @param {ModelRequest} request
+ * @param {Json[]} originalFrames
+ * @param {Json[]} joinedFrames
+ */
+const canBeGenerated = (request, originalFrames, joinedFrames) =>
+  canonicalJson(originalFrames) === canonicalJson(generateStream(request, joinedFrames));
+
+/**
+ * Reports the token usage of a reply to its step.
+ * @param {Parameters<typeof readReply>[2]} step
+ * @param {ModelRequest} request
+ * @param {Json} body
+ */
+function countTokens(step, { format, model: requestedModel }, body) {
+  for (const { model, ...counts } of format.usageOf(body)) {
+    const valid = Object.fromEntries(
+      Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0),
+    );
+    const totalTokens = Number(valid.totalTokens) || sum(valid.inputTokens, valid.outputTokens);
+    step.usage({
+      provider: format.provider,
+      model: [model, requestedModel].find((name) => typeof name === "string" && name !== ""),
+      ...valid,
+      totalTokens,
+    });
+  }
+}

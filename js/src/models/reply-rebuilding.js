@@ -1,0 +1,43 @@
+// Rebuilds the response body for the provider's library from the reply that a step has stored (see reply-record.js).
+// Every host does that, also the one that has fetched the reply. A frame is one JSON event of a stream.
+import { objectsIn } from "./provider-json.js";
+import { unpackFrames } from "./stream-packing.js";
+/** @import { Json, ModelRequest } from "../types.js" */
+
+/**
+ * Returns the body that the library gets: JSON, or server-sent events.
+ * @param {ModelRequest} request
+ * @param {import("./reply-record.js").Reply} stored
+ * @returns {Promise<{ json: string } | { events: string[] }>}
+ */
+export async function rebuildBody(request, stored) {
+  // The echoed fields are filled in below, and the stored value must stay as it is.
+  const { body, frames, sent: packedStream, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
+  if (!frames) {
+    setEchoedFields([body], echoed, request.body);
+    return { json: JSON.stringify(body) };
+  }
+  const canUnpack = packedStream && "DecompressionStream" in globalThis;
+  const stream = canUnpack ? await unpackFrames(packedStream, frames) : generateStream(request, frames);
+  const responses = stream.map(({ response }) => response);
+  setEchoedFields(responses, echoed, request.body);
+  return request.isList ? { json: JSON.stringify(stream) } : { events: request.format.encodeEvents(stream) };
+}
+
+/**
+ * Generates a stream from the joined frames of a reply. A request for a JSON list (`isList`) gets them as they are.
+ * @type {(request: ModelRequest, frames: Json[]) => Json[]}
+ */
+export const generateStream = ({ format, body, isList }, frames) =>
+  isList ? frames : [...format.generateStream(frames, body)];
+
+/**
+ * Sets the fields in which responses repeat their request. A field without a value becomes null.
+ * @param {unknown[]} responses
+ * @param {string[]} names
+ * @param {Json} values
+ */
+export function setEchoedFields(responses, names, values) {
+  for (const response of objectsIn(responses))
+    for (const name of names) if (name in response) response[name] = values[name] ?? null;
+}

@@ -1,0 +1,109 @@
+// Finds the tool call to which a tool result in a request to a model belongs. The id is not enough, because providers
+// repeat ids or give none, and libraries invent and drop them. So the name and the arguments count, too.
+//
+// A "silent" model call is one that stays out of the conversation. So do its tool calls.
+import { asSent } from "../conversation/call-ids.js";
+import { nameAndArgsOf } from "./tool-results-in-requests.js";
+/** @import { SentResult } from "./tool-results-in-requests.js" */
+
+/**
+ * @typedef {Object} TrackedCall a tool call whose result a request can have
+ * @property {string} id in the conversation
+ * @property {string} [sentId] the id that the library knows
+ * @property {string} name
+ * @property {string} nameAndArgs as canonical JSON
+ * @property {string} [replyId] the message id of its reply. It is missing for a silent reply, and empty for an earlier
+ *   run
+ * @property {string} [resultsDigest] of the tool results in the request whose reply has this call
+ * @property {import("./calls-of-earlier-runs.js").EarlierCall} [earlier] set for a call of an earlier run
+ * @property {boolean} [hasResult] whether its result is stored, by an earlier host or from a request
+ * @property {boolean} [isDelivered] whether the library has got it on this host
+ * @property {boolean} [isPaired] whether a request has had its result
+ *
+ * @typedef {Object} Sender the request that has a result
+ * @property {string} [resultsDigest] of its tool results
+ * @property {boolean} isSilent
+ *
+ * @typedef {Object} Likeness compares a call to one result
+ * @property {(call: TrackedCall) => boolean} hasSameId
+ * @property {(call: TrackedCall) => boolean} hasSameArgs whether the name and the arguments are equal
+ */
+
+/**
+ * Returns the call to which a result belongs. It returns undefined if that call is paired already, or if the result
+ * fits the calls of several replies.
+ * @param {TrackedCall[]} calls
+ * @param {SentResult} sent
+ * @param {string | undefined} loggedId the result's id, shortened as the log stores it
+ * @param {Sender} sender
+ */
+export function findCallOfResult(calls, sent, loggedId, sender) {
+  const nameAndArgs = sent.call && nameAndArgsOf(sent.call);
+  /** @type {Likeness} */
+  const likeness = {
+    hasSameId: (call) => hasId(call, sent.id, loggedId),
+    hasSameArgs: (call) => call.nameAndArgs === nameAndArgs,
+  };
+  return sent.isNewest
+    ? findCallOfNewResult(calls, sent, likeness, sender)
+    : findCallOfOldResult(calls, sent, likeness);
+}
+
+/**
+ * A result from an older turn of the request must match exactly one call by its id.
+ * @param {TrackedCall[]} calls
+ * @param {SentResult} sent
+ * @param {Likeness} likeness
+ */
+function findCallOfOldResult(calls, sent, { hasSameId, hasSameArgs }) {
+  const matching = calls.filter((call) => hasSameId(call) && (sent.call === undefined || hasSameArgs(call)));
+  return matching.length === 1 && !matching[0].isPaired ? matching[0] : undefined;
+}
+
+/**
+ * A result from the newest turn can also match by name and arguments, if an id is missing.
+ * @param {TrackedCall[]} calls
+ * @param {SentResult} sent
+ * @param {Likeness} likeness
+ * @param {Sender} sender
+ */
+function findCallOfNewResult(calls, sent, { hasSameId, hasSameArgs }, sender) {
+  const isIdMissing = (/** @type {TrackedCall} */ call) => !sent.id || !call.sentId;
+  let candidates = calls.filter((call) => hasSameId(call) || (hasSameArgs(call) && isIdMissing(call)));
+  candidates = preferring(candidates, hasSameId);
+  candidates = preferring(candidates, hasSameArgs);
+  candidates = preferring(candidates, (call) => isSilentCall(call) === sender.isSilent);
+  candidates = candidates.filter((call) => !call.isPaired && !retriesRequestOf(call, sender));
+  candidates = preferring(candidates, (call) => call.isDelivered === true); // to those of steps that this host skipped
+  const [first] = candidates;
+  return candidates.every(({ replyId }) => replyId === first.replyId) ? first : undefined;
+}
+
+/** @param {TrackedCall} call */
+export const isSilentCall = (call) => call.replyId === undefined;
+
+/**
+ * @param {TrackedCall} call
+ * @param {string | undefined} sentId
+ * @param {string | undefined} loggedId
+ */
+function hasId(call, sentId, loggedId) {
+  if (sentId === undefined) return false;
+  if (!call.earlier) return call.sentId === sentId;
+  // A call of an earlier run is known only by its id in the transcript, which can have a suffix that `asSent` removes.
+  return [call.id, asSent(call.id)].includes(String(loggedId));
+}
+
+/**
+ * Reports whether a request repeats the one whose reply has made a call. It then cannot have that call's result.
+ * @param {TrackedCall} call
+ * @param {Sender} sender
+ */
+const retriesRequestOf = (call, sender) => call.resultsDigest === sender.resultsDigest;
+
+/**
+ * Returns the calls that meet a condition, or all calls if none meets it.
+ * @param {TrackedCall[]} calls
+ * @param {(call: TrackedCall) => boolean} isBetter
+ */
+const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isBetter) : calls);
