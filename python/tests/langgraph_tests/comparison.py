@@ -22,7 +22,8 @@ import ledger
 import runlog
 from runlog._lease._run_writer import RunWriter
 from runlog.langgraph import invoke
-from runlog.langgraph._state_store import StateStore, _Commit
+from runlog.langgraph._commit_batch import Commit
+from runlog.langgraph._state_store import StateStore
 from stage import Stage
 
 
@@ -259,7 +260,7 @@ class Deaths:
             await send(writer, events, was_batched=was_batched)
 
         monkeypatch.setattr(RunWriter, "_send", send_or_die)
-        monkeypatch.setattr(_Commit, "join", lambda *_: False)  # there is a point between each two commits
+        monkeypatch.setattr(Commit, "join", lambda *_: False)  # there is a point between each two commits
 
 
 async def compare(stage: Stage, case: Case, monkeypatch: pytest.MonkeyPatch) -> None:

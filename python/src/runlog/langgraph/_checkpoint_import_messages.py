@@ -56,17 +56,23 @@ class _Turn:
     added: list[ChatMessage] = field(default_factory=list)
     inputs: Counter[str] = field(default_factory=Counter)
 
+    def prepend(self, messages: list[ChatMessage], *, may_be_inputs: bool) -> None:
+        """Adds the messages of an earlier checkpoint. With `may_be_inputs`, all texts so far count as inputs."""
+        self.added[:0] = messages
+        if may_be_inputs:
+            self.inputs.update(message.text for message in self.added)
+
     def messages(self, number: int) -> Iterator[ChatMessage]:
         """Yields the added messages, and marks the user's input among them.
 
         The first message need not be in the input, because a node can make it from a template.
         """
         unused = self.inputs.copy()
-        for at, one in enumerate(self.added):
-            is_user = one.role == "user"
-            yield one._replace(turn=number, is_user_input=is_user and (at == 0 or unused[one.text] > 0))
+        for index, message in enumerate(self.added):
+            is_user = message.role == "user"
+            yield message._replace(turn=number, is_user_input=is_user and (index == 0 or unused[message.text] > 0))
             if is_user:
-                unused[one.text] -= 1
+                unused[message.text] -= 1
 
 
 async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) -> OldTurns:
@@ -86,34 +92,43 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
     The result has the messages `Q1 A1` in turn 0 and `Q2 A2` in turn 1. Its `ends` are `c3` and `c6`.
     """
     saved, value = await anext(checkpoints)
-    newest = state = chat_messages_in(value)
-    turns = [_Turn(saved.config)]
-    final = {one.id: one for one in state if one.id}  # the newest version of each message
+    newest = after = chat_messages_in(value)
+    newest_versions = {message.id: message for message in newest if message.id}
+    turn = _Turn(saved.config)
+    turns = [turn]
     async for parent, value in checkpoints:
-        # `saved` is the checkpoint after `parent`. `state` has its messages, and `before` gets those of `parent`.
-        # `turns` is in reverse order, so `turns[-1]` is the turn of `saved`.
-        before = [final.setdefault(one.id, one) if one.id else one for one in chat_messages_in(value)]
-        turns[-1].added[:0] = _added(before, state)  # prepends
-        # If the inputs are unknown, each added text may be one.
-        if not _has_known_inputs(saved, parent):
-            turns[-1].inputs.update(one.text for one in turns[-1].added)
+        before = _in_newest_version(chat_messages_in(value), newest_versions)
+        turn.prepend(_added(before, after), may_be_inputs=not _has_known_inputs(saved, parent))
         if _begins_turn(saved):
-            turns.append(_Turn(parent.config))
-        turns[-1].inputs.update(_inputs_of(parent))
-        saved, state = parent, before
+            turn = _Turn(parent.config)
+            turns.append(turn)
+        turn.inputs.update(_inputs_of(parent))
+        saved, after = parent, before
 
-    # The messages of the oldest checkpoint belong to the oldest turn.
-    turns[-1].added[:0] = state
-    turns[-1].inputs.update(one.text for one in state)  # nothing shows that a node has written these
+    # Nothing shows that a node has written the messages of the oldest checkpoint.
+    turn.added[:0] = after
+    turn.inputs.update(message.text for message in after)
     turns.reverse()
-    messages = [one for number, turn in enumerate(turns) for one in turn.messages(number)]
-
-    # Drop the messages after the last one of the newest checkpoint, because the graph has removed them.
-    if newest and newest[-1].id:
-        ids = {one.id for one in newest}
-        messages = messages[: max((at for at, one in enumerate(messages, 1) if one.id in ids), default=None)]
     is_complete = not saved.parent_config and _begins_turn(saved)
-    return OldTurns(messages, [turn.end for turn in turns], is_complete)
+    return OldTurns(_without_removed_end(_messages_of(turns), newest), [turn.end for turn in turns], is_complete)
+
+
+def _in_newest_version(messages: list[ChatMessage], newest_versions: dict[str, ChatMessage]) -> list[ChatMessage]:
+    """Replaces the messages that were edited later. It adds the unknown ones to `newest_versions`."""
+    return [newest_versions.setdefault(message.id, message) if message.id else message for message in messages]
+
+
+def _messages_of(turns: list[_Turn]) -> list[ChatMessage]:
+    return [message for number, turn in enumerate(turns) for message in turn.messages(number)]
+
+
+def _without_removed_end(messages: list[ChatMessage], newest: list[ChatMessage]) -> list[ChatMessage]:
+    """Drops the messages after the last one of the newest checkpoint, because the graph has removed them."""
+    if not newest or not newest[-1].id:
+        return messages
+    ids = {message.id for message in newest}
+    end = max((count for count, message in enumerate(messages, 1) if message.id in ids), default=None)
+    return messages[:end]
 
 
 def _begins_turn(saved: CheckpointTuple) -> bool:
@@ -123,9 +138,9 @@ def _begins_turn(saved: CheckpointTuple) -> bool:
 def chat_messages_in(value: Any) -> list[ChatMessage]:
     """Returns the messages of the user and the assistant in a value. They can be those of LangChain or of AG-UI."""
     return [
-        ChatMessage(field_of(one, "id"), role, _text_of(one), is_user_input=role == "user")
-        for one in messages_in(value)
-        if (role := _ROLES.get(field_of(one, "role") or field_of(one, "type")))
+        ChatMessage(field_of(message, "id"), role, _text_of(message), is_user_input=role == "user")
+        for message in messages_in(value)
+        if (role := _ROLES.get(field_of(message, "role") or field_of(message, "type")))
     ]
 
 
@@ -144,8 +159,8 @@ def _added(before: list[ChatMessage], after: list[ChatMessage]) -> list[ChatMess
     For example, from `Q1 A1 Q2` to `Q2 A2`, the step has appended `A2`. `shared_end` is the position in `after` behind
     the last message whose id `before` has, too. Here it is 1, or 0 if the messages have no ids.
     """
-    ids = {one.id for one in before if one.id}
-    shared_end = max((at for at, one in enumerate(after, 1) if one.id in ids), default=0)
+    ids = {message.id for message in before if message.id}
+    shared_end = max((position for position, message in enumerate(after, 1) if message.id in ids), default=0)
     # For messages without ids, find the longest end of `before` with which `after` begins.
     for count in range(min(len(before), len(after)), shared_end, -1):
         pairs = zip(before[-count:], after, strict=False)

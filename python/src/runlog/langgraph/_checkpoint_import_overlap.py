@@ -27,6 +27,9 @@ _UNCLEAR = (
 )
 _NO_STATE = "The conversation replaces an old turn, and the graph's own checkpointer has no state from before it."
 
+_Cuts = dict[int, int]
+"""For each possible cut: the number of logged messages before it."""
+
 
 class Overlap(NamedTuple):
     """What a conversation keeps of an old chat."""
@@ -53,36 +56,43 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
     `first_input` has the messages with which the thread's first run was created. Like `conversation`, it ends with a
     new message. It raises RunlogError if the cut is ambiguous, or if there is no checkpoint before the cut.
 
-    1. Align the two lists, by ids or else by texts. Each best match gives a possible cut: the next user message of the
-       old chat after that match, or the end of the old chat.
-    2. If the new message has the id of an old one, it replaces that message. Prefer the cut there.
-    3. If nothing matches, the user may have edited the first imported message. Cut where the import in `first_input`
-       begins. Without an import, keep the whole old chat.
-    4. Exactly one cut must remain. The result has the whole turns before it.
-
-    In the example at the top of this file, the match covers `Q1 A1`. So `cuts` is `{2: 2}`: the cut is at `stored[2]`,
-    and two logged messages precede it. The result has one turn, and the ids that `Q1` and `A1` have in the log.
+    In the example at the top of this file, the result has one turn, and the ids that `Q1` and `A1` have in the log.
     """
     logged = chat_messages_in(conversation[:-1])
-    new_ids = {one["id"] for one in conversation[-1:] if one["role"] == "user"}
-    # If the new message has the id of an old one, the old chat counts only up to that message.
-    end = next((at for at, one in enumerate(old.messages) if one.id in new_ids), len(old.messages))
-    stored = old.messages[:end]
-    repeats_id = end < len(old.messages)
-    # Maps each possible cut to the number of logged messages before it.
-    cuts = {_next_user_input(stored, one.stored): one.logged for one in _matches(stored, logged, old.is_complete)}
-    if repeats_id and (end in cuts or not cuts):  # the new message replaces the old one with its id, so cut there
-        cuts = {end: cuts.get(end, 0)}
-    if not cuts:
-        # Nothing matches, so the branch has no imported message: it replaces all of them, or there was no import.
-        has_replied_turn = any(one.is_user_input and not following.is_user_input for one, following in pairwise(logged))
-        if stored and not old.is_complete and has_replied_turn:
-            raise _error(_UNCLEAR)
-        cuts = dict.fromkeys(_import_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
-    if len(cuts) > 1:
+    end = _position_of_replaced(old.messages, conversation)
+    logged_before_cut = _cuts_after_matches(old, end, logged) or _cuts_without_match(old, end, logged, first_input)
+    if len(logged_before_cut) > 1:
         raise _error(_UNCLEAR)
-    cut, count = cuts.popitem()
+    cut, count = logged_before_cut.popitem()
     return _overlap_before(old, cut, logged[:count])
+
+
+def _position_of_replaced(stored: list[ChatMessage], conversation: Sequence[JsonObject]) -> int:
+    """Returns the position of the old message whose id the new user message has, or else the end of the old chat."""
+    new_ids = {message["id"] for message in conversation[-1:] if message["role"] == "user"}
+    return next((index for index, message in enumerate(stored) if message.id in new_ids), len(stored))
+
+
+def _cuts_after_matches(old: OldTurns, end: int, logged: list[ChatMessage]) -> _Cuts:
+    """Aligns the log with the old chat up to `end`. Each best match gives a cut at the next old user message."""
+    stored = old.messages[:end]
+    cuts = {_next_user_input(stored, match.stored): match.logged for match in _matches(stored, logged, old.is_complete)}
+    replaces_old_message = end < len(old.messages)
+    if replaces_old_message and (end in cuts or not cuts):
+        return {end: cuts.get(end, 0)}
+    return cuts
+
+
+def _cuts_without_match(old: OldTurns, end: int, logged: list[ChatMessage], first_input: Sequence[JsonObject]) -> _Cuts:
+    """Returns the cuts for a branch without imported messages.
+
+    The user may have edited the first imported message, so cut where the import in `first_input` begins. Without an
+    import, keep the whole old chat.
+    """
+    has_replied_turn = any(first.is_user_input and not second.is_user_input for first, second in pairwise(logged))
+    if end > 0 and not old.is_complete and has_replied_turn:
+        raise _error(_UNCLEAR)
+    return dict.fromkeys(_import_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
 
 
 def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
@@ -92,13 +102,18 @@ def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Over
     """
     turns = old.messages[cut].turn if cut < len(old.messages) else len(old.ends)
     # These messages are before the cut, but in its turn. A state exists only for the end of a whole turn.
-    undone = [one for one in old.messages[:cut] if one.turn == turns]
-    if any(one.role == "assistant" for one in undone) or not (turns or old.is_complete):
+    undone = [message for message in old.messages[:cut] if message.turn == turns]
+    if any(message.role == "assistant" for message in undone) or not (turns or old.is_complete):
         raise _error(_NO_STATE)
-    for one in reversed(undone):
-        if covered and (one.id == covered[-1].id or one.reads_like(covered[-1])):
-            covered = covered[:-1]
-    return Overlap(turns, [one.id for one in covered if one.id])
+    return Overlap(turns, _ids_without_end(covered, undone))
+
+
+def _ids_without_end(messages: list[ChatMessage], end: list[ChatMessage]) -> list[str]:
+    """Returns the ids of some messages, without the last ones if `end` has them."""
+    for message in reversed(end):
+        if messages and (message.id == messages[-1].id or message.reads_like(messages[-1])):
+            messages = messages[:-1]
+    return [message.id for message in messages if message.id]
 
 
 def _import_starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
@@ -111,16 +126,16 @@ def _import_starts(old: OldTurns, imported: list[ChatMessage]) -> list[int]:
     if not _matches(old.messages, imported, old.is_complete):
         return []
     stored, logged = old.messages[::-1], imported[::-1]
-    return [len(stored) - one.stored for one in _by_ids(stored, logged) or _by_texts(stored, logged)]
+    return [len(stored) - match.stored for match in _by_ids(stored, logged) or _by_texts(stored, logged)]
 
 
 def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: bool) -> list[_Match]:
     """Returns the matches that prove an import. A user message alone does not: "yes" can recur in a new turn."""
     if found := _by_ids(stored, logged):
         return found
-    found = [one for one in _by_texts(stored, logged) if one.has_reply or one.stored == len(stored)]
-    for one in found:  # different user messages can have the same reply
-        if not one.has_user_input and (not is_complete or _next_user_input(stored, one.stored) < len(stored)):
+    found = [match for match in _by_texts(stored, logged) if match.has_reply or match.stored == len(stored)]
+    for match in found:  # different user messages can have the same reply
+        if not match.has_user_input and (not is_complete or _next_user_input(stored, match.stored) < len(stored)):
             raise _error(_UNCLEAR)
     return found
 
@@ -131,18 +146,18 @@ def _by_ids(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Match
     For example, `stored` is `Q1 A1 Q2 A2`, and `logged` is `Q1 A1`, where only `Q1` has kept its id. That id aligns the
     first messages, and the equal text of `A1` extends the match to `_Match(logged=2, stored=2)`.
     """
-    positions = {one.id: at for at, one in enumerate(stored, 1)}
+    positions = {message.id: position for position, message in enumerate(stored, 1)}
     found: list[_Match] = []  # it has at most one match
-    for count, one in enumerate(logged, 1):
-        if one.id in positions:
-            found = [_Match(logged=count, stored=positions[one.id])]
+    for count, message in enumerate(logged, 1):
+        if message.id in positions:
+            found = [_Match(logged=count, stored=positions[message.id])]
             continue
         if not found or any(skipped.is_user_input for skipped in logged[found[0].logged : count - 1]):
             continue  # there is no match to extend, or an unmatched user message has ended it
         # Look for an equal text in the old chat, from the end of the match up to the next user message.
         start = found[0].stored
         near = enumerate(stored[start : _next_user_input(stored, start) + 1], start + 1)
-        if equal_at := [at for at, old in near if old.reads_like(one)]:
+        if equal_at := [position for position, old in near if old.reads_like(message)]:
             found = [_Match(logged=count, stored=equal_at[0])]
     return found
 
@@ -157,25 +172,25 @@ def _by_texts(stored: list[ChatMessage], logged: list[ChatMessage]) -> list[_Mat
     best: list[_Match] = []
     # The table has a row for each logged message, and a column for each stored one. `above` is the previous row.
     above = [no_match] * (len(stored) + 1)
-    for count, one in enumerate(logged, 1):
+    for count, message in enumerate(logged, 1):
         row = [no_match]
-        for at, old in enumerate(stored, 1):
+        for position, old in enumerate(stored, 1):
             paired = no_match
-            if old.reads_like(one):
-                last, is_reply = above[at - 1], one.role == "assistant"
+            if old.reads_like(message):
+                last, is_reply = above[position - 1], message.role == "assistant"
                 paired = _Match(
                     last.score + _PAIR_SCORE,
                     last.has_reply or is_reply,
                     last.has_user_input or old.is_user_input,
                     count,
-                    at,
+                    position,
                 )
                 if not best or paired.score > best[0].score:
                     best = [paired]
                 elif paired.score == best[0].score:
                     best.append(paired)
             # Matches compare by their score first. The options: pair both messages, or skip one of them.
-            row.append(max(paired, _skipping(row[-1], old), _skipping(above[at], one)))
+            row.append(max(paired, _skipping(row[-1], old), _skipping(above[position], message)))
         above = row
     return best
 

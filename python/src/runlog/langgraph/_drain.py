@@ -15,7 +15,7 @@ from typing import Any
 from langchain_core.callbacks import BaseCallbackHandler
 
 from .._steps._execution import Execution
-from ._live_events import node_namespace
+from ._namespaces import node_namespace
 from ._runtime_context import RuntimeContexts
 
 

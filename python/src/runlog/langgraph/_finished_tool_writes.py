@@ -21,28 +21,31 @@ from ._tool_state_writes import Writes, writes_in
 
 async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Collection[str]) -> None:
     """Makes the outer graph apply the writes of some tool calls before its next input. It is idempotent."""
+    if not call_ids:
+        return
     thread_id = saver.store.execution.held_run.thread_id
-    if not call_ids or not (saved := await saver.aget_tuple({"configurable": {"thread_id": thread_id}})):
+    saved = await saver.aget_tuple({"configurable": {"thread_id": thread_id}})
+    if not saved:
         return
 
-    # Collect, by channel, what these calls have written.
-    updates: defaultdict[str, list[Any]] = defaultdict(list)
+    state = saved.checkpoint["channel_values"]
+    numbered_writes: list[Any] = []
+    for name, values in _written_by(call_ids, saver, saved).items():
+        if _is_data(name) and _accepts(channels.get(name), state.get(name, MISSING), values):
+            for value in values:
+                numbered_writes.append([len(numbered_writes), name, saver.dump(value)])
+    if numbered_writes:  # LangGraph applies the writes of NO_TASK before it continues
+        await saver.store.commit([["writes", thread_id, "", saved.checkpoint["id"], NO_TASK, numbered_writes]])
+
+
+def _written_by(call_ids: Collection[str], saver: Saver, saved: CheckpointTuple) -> dict[str, list[Any]]:
+    """Returns, by channel, the values that some calls have written after a checkpoint."""
+    values: defaultdict[str, list[Any]] = defaultdict(list)
     for writes in _finished(saver, saved):
         if any(result.tool_call_id in call_ids for result in results_in(writes)):
             for name, value in writes:
-                updates[name].append(value)
-
-    # Store the values as writes of no task (NO_TASK), which LangGraph applies before it continues.
-    state = saved.checkpoint["channel_values"]
-    kept = [
-        (name, saver.dump(value))
-        for name, values in updates.items()
-        if _is_data(name) and _accepts(channels.get(name), state.get(name, MISSING), values)
-        for value in values
-    ]
-    if kept:
-        numbered = [[index, *write] for index, write in enumerate(kept)]
-        await saver.store.commit([["writes", thread_id, "", saved.checkpoint["id"], NO_TASK, numbered]])
+                values[name].append(value)
+    return values
 
 
 def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:

@@ -38,15 +38,23 @@ def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
     """Converts edited LangChain content back to AG-UI parts. Attachments come from `before`, the original parts."""
     if isinstance(content, str):
         return content
+    originals = before if isinstance(before, list) else []
     parts: list[JsonObject] = []
-    for at, block in enumerate(content):
-        if block == ATTACHMENT_PLACEHOLDER and isinstance(before, list) and len(before) == len(content):
-            parts.append(before[at])  # only the model gets the placeholder
-        elif isinstance(block, str) or block.get("type") == "text":
-            parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
-        elif isinstance(before, list):  # an attachment: use the first original part that converts to this block
-            parts += [part for part in before if _block(part_or_placeholder(part)) == block][:1]
+    for index, block in enumerate(content):
+        if block == ATTACHMENT_PLACEHOLDER and len(originals) == len(content):
+            parts.append(originals[index])  # only the model gets the placeholder
+        else:
+            parts += _parts_for(block, originals)
     return parts
+
+
+def _parts_for(block: Any, originals: list[JsonObject]) -> list[JsonObject]:
+    """Returns at most one part. For an attachment, it is the first original part that converts to this block."""
+    if isinstance(block, str):
+        return [{"type": "text", "text": block}]
+    if block.get("type") == "text":
+        return [{"type": "text", "text": block["text"]}]
+    return [part for part in originals if _block(part_or_placeholder(part)) == block][:1]
 
 
 def new_for_graph(
@@ -60,12 +68,12 @@ def new_for_graph(
     For example, the conversation is `Q1 A1 Q2 B2 Q3`. The graph has got `Q1` and has written `A1`. Another agent has
     replied to `Q2` with `B2`. The result is `Q2 B2 Q3`. Such a reply counts only after the last given message.
     """
-    last_given = max((at for at, message in enumerate(conversation) if message["id"] in given), default=-1)
+    last_given = max((index for index, message in enumerate(conversation) if message["id"] in given), default=-1)
     new = []
-    for at, message in enumerate(conversation):
+    for index, message in enumerate(conversation):
         if message["id"] in given:
             continue
-        is_others_reply = _is_reply(message) and at > last_given and not writing_run_of(message, run_ids)
+        is_others_reply = _is_reply(message) and index > last_given and not writing_run_of(message, run_ids)
         if message["role"] == "user" or is_others_reply:
             new.append(message)
     return new
@@ -102,24 +110,28 @@ def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], stat
     For example, the input is a system message followed by `Q1 A1 Q2` from the conversation, and the state has `Q1 A1`.
     The system message stays as it is. `Q1` is dropped by its id, and `A1` by its content. `Q2` becomes a HumanMessage.
     """
-    by_id = {one["id"]: one for one in conversation}
-    ids_in_state = {one.id for one in state}
+    by_id = {message["id"]: message for message in conversation}
+    ids_in_state = {message.id for message in state}
     messages: list[Any] = []
-    for at, one in enumerate(input, 1):
-        is_from_conversation = isinstance(one, dict) and one == by_id.get(one.get("id"))
-        if not is_from_conversation or one["role"] in ("system", "developer"):
-            messages.append(one)
+    for position, message in enumerate(input, 1):
+        is_from_conversation = isinstance(message, dict) and message == by_id.get(message.get("id"))
+        if not is_from_conversation or message["role"] in ("system", "developer"):
+            messages.append(message)
             continue
-        if one["role"] not in ("user", "assistant"):
-            continue  # a tool result is converted together with the reply that has its call
-        if one["id"] in ids_in_state:
-            continue
-        if one["role"] == "assistant" and any(is_same_reply(one, old) for old in state):
+        if not _needs_conversion(message, ids_in_state, state):
             continue
         # An unreadable attachment raises an error in the newest message. In an older one, it becomes a placeholder.
-        is_last = at == len(input)
-        messages += _converted(one if is_last else with_placeholders(one), conversation)
+        is_last = position == len(input)
+        messages += _converted(message if is_last else with_placeholders(message), conversation)
     return messages
+
+
+def _needs_conversion(message: JsonObject, ids_in_state: Collection[str | None], state: Sequence[BaseMessage]) -> bool:
+    if message["role"] not in ("user", "assistant"):
+        return False  # a tool result is converted together with the reply that has its call
+    if message["id"] in ids_in_state:
+        return False
+    return message["role"] == "user" or not any(is_same_reply(message, old) for old in state)
 
 
 def is_same_reply(message: JsonObject, reply: BaseMessage) -> bool:
@@ -145,7 +157,7 @@ def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[
 
 
 def _result_of(call: JsonObject, conversation: Sequence[JsonObject]) -> ToolMessage:
-    results = [one for one in conversation if one.get("toolCallId") == call["id"]]
+    results = [message for message in conversation if message.get("toolCallId") == call["id"]]
     result = result_for(call["id"], results, MISSING_RESULT)
     result.tool_call_id = provider_id(call)
     return result
@@ -190,7 +202,9 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
 
 def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
     """Reports whether the newest tool call with an id has a result, and a call with this id has got `content`."""
-    results = [one for one in conversation if one["role"] == "tool" and is_call(one["toolCallId"], call_id)]
+    results = [
+        message for message in conversation if message["role"] == "tool" and is_call(message["toolCallId"], call_id)
+    ]
     newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
     return newest_has_result and any(result["content"] == content for result in results)
 

@@ -97,6 +97,11 @@ class GraphState:
                 if any(channel == INTERRUPT for channel, _ in writes.values()):
                     yield namespace, newest
 
+    def paused_values(self, thread_id: str) -> Iterator[tuple[str, dict[str, StoredValue]]]:
+        """Yields the namespace and the channel values of each graph that waits for a decision."""
+        for namespace, newest in self.paused(thread_id):
+            yield namespace, self.checkpoints[thread_id, namespace][newest].values
+
     def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
         """Returns whether a node has raised an interrupt since the newest checkpoint of the outer graph."""
         writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})

@@ -12,7 +12,6 @@ A *hidden* message is one that readers do not get, such as the reply of a model 
 import threading
 import uuid
 from collections.abc import Sequence
-from dataclasses import dataclass, field
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
@@ -22,59 +21,27 @@ from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, of_subagent, result_event
-from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._graph_input import is_call
 from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
-from ._message_diff import Changes, MessagesByChannel, MessageTracker, WrittenMessage
-from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, text_of, visible_form
+from ._message_diff import Changes, MessagesByChannel, MessageTracker
+from ._message_events import MessageEvents, ReaderUpdate
+from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
+from ._namespaces import graph_of, node_namespace
 from ._private_api import ERROR, INTERRUPT
 from ._replies_outside_state import UnsavedReplies
-from ._subgraph_visibility import WORKER_METADATA, Subgraphs, node_names
+from ._streamed_replies import StreamedReplies, StreamedReply
+from ._subgraph_visibility import Subgraphs
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
 _NO_CHANNEL = ""  # stands for the channel of a message that no node has written yet
-
-
-@dataclass
-class ReaderUpdate:
-    """The events and corrections that are stored in the same append as a checkpoint or a node's writes."""
-
-    events: list[JsonObject] = field(default_factory=list)
-    corrections: list[Correction] = field(default_factory=list)
-
-
-@dataclass
-class _Reply:
-    """The reply of a model whose node has not finished yet."""
-
-    namespace: str
-    message: LiveMessage
-    may_stay: bool  # whether its text can stay if the run stops before its node has finished
-    deltas: list[str] = field(default_factory=list)
-    graph_id: str | None = None  # the id that the message has in the graph
-    is_output: bool = False  # whether the node has no result but this text
 
 
 class LiveEvents(BaseCallbackHandler):
     """The callback handler that streams the text of models. It also computes the events for the checkpointer.
 
     LangChain calls the methods that begin with `on_`, also from the threads of synchronous nodes.
-
-    The text of a model call goes through these stages:
-
-    1. While the model writes, the text streams to readers. `_replies` keeps it until its node ends.
-    2. If the run stops now, the text stays as a partial reply, unless it is *provisional*: then it is withdrawn.
-       `_update_provisional` decides that.
-    3. If the model call or the node fails, or if the node pauses, the text is withdrawn.
-    4. If the node ends and writes the text as a message, `_message_events` ends it, and adds its tool calls.
-    5. If the node ends without writing it, `_end_unwritten_replies` ends or withdraws it. It can become an *unsaved
-       reply*, which stays only until the graph has a real reply.
-
-    A hidden reply skips these stages. It is not streamed, and readers get it only if a node puts it into the chat.
     """
 
     run_inline = True
@@ -89,20 +56,21 @@ class LiveEvents(BaseCallbackHandler):
         self.published_result_ids: set[str | None] = set()
         """The ids of results that readers have from an earlier run."""
         self._execution = execution
-        self._unsaved_replies = unsaved_replies
         self._subgraphs = subgraphs
         self._hidden_messages = hidden_messages
         self._lock = threading.RLock()
+        self._tracker = MessageTracker(subgraphs, hidden_messages)
+        self._replies = StreamedReplies(execution, self._lock, has_chat=subgraphs.has_chat)
+        self._events = MessageEvents(
+            execution, unsaved_replies, subgraphs, hidden_messages, self._tracker, self.published_result_ids
+        )
         # A UUID is LangChain's `run_id` of a model call, a tool or a node. It is not the id of a runlog run.
-        self._replies: dict[uuid.UUID, _Reply] = {}
         self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for each hidden model call
         self._nodes: dict[uuid.UUID, str] = {}  # the namespace of each running node
         self._in_tools: set[uuid.UUID | None] = set()  # LangChain's runs of tools, and the runs inside them
-        self._tracker = MessageTracker(subgraphs, hidden_messages)
         self._node_inputs: dict[str, MessagesByChannel] = {}  # the input of each node, by the id of its task
         # By task id: the messages that a middleware node has got, each with a copy that reveals in-place edits.
         self._middleware_inputs: dict[str, list[tuple[BaseMessage, VisibleMessage]]] = {}
-        self._has_reply = False  # whether a node has kept a text as a reply
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         metadata = details.get("metadata") or {}
@@ -110,24 +78,17 @@ class LiveEvents(BaseCallbackHandler):
         is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)
         namespace = metadata.get("langgraph_checkpoint_ns", "")
         if TAG_NOSTREAM in (details.get("tags") or ()) or is_middleware:
-            self._hidden_calls[run_id] = namespace.rpartition("|")[0]
+            self._hidden_calls[run_id] = graph_of(namespace)
             return
-        subagent = self._subgraphs.subagent_at(namespace.rpartition("|")[0])
+        subagent = self._subgraphs.subagent_at(graph_of(namespace))
         # In a chat, the text of a subagent or of a model inside a tool is not the reply to the user.
         is_work = self._subgraphs.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
-        reply = _Reply(namespace, self._new_message(subagent), may_stay=not is_work)
-        with self._lock:
-            self._mark_intermediate_replies(reply)
-            self._replies[run_id] = reply
+        self._replies.begin(run_id, namespace, subagent, may_stay=not is_work)
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         if reply := self._replies.get(run_id):
             delta = str(chunk.message.text if isinstance(chunk, ChatGeneration) else token)
-            is_first = bool(delta) and not reply.message.started
-            reply.deltas.append(delta)
-            reply.message.write(delta)
-            if is_first:
-                self._update_provisional()
+            self._replies.write(reply, delta)
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         generation = next((generation for choices in response.generations for generation in choices), None)
@@ -139,10 +100,7 @@ class LiveEvents(BaseCallbackHandler):
                 self._hide(self._hidden_calls.pop(run_id, ""), generation.message)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
-        with self._lock:
-            reply = self._replies.pop(run_id, None)
-        if reply:
-            reply.message.withdraw()
+        self._replies.withdraw(run_id)
 
     def on_tool_start(self, serialized: Any, input_str: str, *, run_id: uuid.UUID, **_: Any) -> None:
         self._in_tools.add(run_id)
@@ -153,7 +111,7 @@ class LiveEvents(BaseCallbackHandler):
         if not (namespace := node_namespace(details)):
             return
         self._nodes[run_id] = namespace
-        graph = namespace.rpartition("|")[0]
+        graph = graph_of(namespace)
         if run_id in self._in_tools:
             self._subgraphs.record_in_tool(graph)
 
@@ -164,32 +122,29 @@ class LiveEvents(BaseCallbackHandler):
             self._node_inputs[task_id] = self._tracker.record_state(graph, {**state}, is_checkpoint=False)
         if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
             self._middleware_inputs[task_id] = [
-                (one, visible_form(one)) for one in messages if isinstance(one, BaseMessage)
+                (message, visible_form(message)) for message in messages if isinstance(message, BaseMessage)
             ]
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         """If a node returns nothing, marks the texts that it has streamed as its output, so that they stay."""
         is_empty = outputs is None or (isinstance(outputs, dict) and not outputs)
-        if (namespace := self._nodes.pop(run_id, None)) and is_empty:
-            for reply in [*self._replies.values()]:
-                reply.is_output |= reply.namespace == namespace
+        namespace = self._nodes.pop(run_id, None)
+        if namespace and is_empty:
+            self._replies.mark_as_output(namespace)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         """Withdraws the text of a node that fails or pauses, as it may run again. A ParentCommand is no failure."""
-        if (namespace := self._nodes.pop(run_id, None)) and not isinstance(error, ParentCommand):
+        namespace = self._nodes.pop(run_id, None)
+        if namespace and not isinstance(error, ParentCommand):
             self.withdraw(namespace)
 
     def restart(self, run_id: uuid.UUID) -> None:
         """Withdraws the text of a model call that begins again."""
-        with self._lock:
-            if reply := self._replies.get(run_id):
-                reply.message.withdraw()
-                message = self._new_message(reply.message.subagent)
-                self._replies[run_id] = _Reply(reply.namespace, message, reply.may_stay)
+        self._replies.restart(run_id)
 
     def withdraw(self, namespace: str = "") -> None:
         """Withdraws the text of a node that has not finished, or of all nodes."""
-        for reply in self._take_replies(namespace):
+        for reply in self._replies.take(namespace):
             reply.message.withdraw()
 
     def record_state(self, namespace: str, values: dict[str, Any]) -> None:
@@ -234,7 +189,7 @@ class LiveEvents(BaseCallbackHandler):
             if isinstance(last, AIMessage):
                 ensure_call_ids(last)
         with self._lock:
-            replies = self._take_replies(task_id)
+            replies = self._replies.take(task_id)
             reply_ids = {reply.graph_id for reply in replies}
             return self._reader_update(namespace, self._tracker.write(namespace, writes, read, reply_ids), replies)
 
@@ -262,25 +217,14 @@ class LiveEvents(BaseCallbackHandler):
         with self._lock:
             return self._tracker.is_call_hidden(namespace, call_id)
 
-    def result_events(
-        self, namespace: str, message: ToolMessage, before: Sequence[JsonObject] = ()
-    ) -> list[JsonObject]:
-        """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
-        call_id = logged_id(message.tool_call_id)
-        if self.is_call_hidden(namespace, call_id):
-            self._hidden_messages.add(visible_form(message))
-            return []
-        if not call_id or message.id in self.published_result_ids:
-            return []
-        # A call has only one result. But if this append starts a new call with the same id, that call needs its own.
-        starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
-        has_result = self._execution.has_result_by_call_id.get(call_id)
-        if has_result and not starts_again:
-            return []
-        content = text_of(message.content)
-        mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
-        event = result_event(call_id, content, {mark: True} if message.status == "error" else None)
-        return [of_subagent(event, self._subgraphs.subagent_at(namespace))]
+    def result_events(self, namespace: str, message: ToolMessage) -> list[JsonObject]:
+        """Returns the event with a tool's result, unless the call has one."""
+        with self._lock:
+            return self._events.result_events(namespace, message)
+
+    def _reader_update(self, namespace: str, changes: Changes, replies: list[StreamedReply]) -> ReaderUpdate:
+        self._replies.finish(replies)
+        return self._events.of_node(namespace, changes, replies)
 
     def _hide(self, namespace: str, reply: BaseMessage) -> None:
         """Hides a reply. The results of its calls are hidden, too, even if no node writes that reply."""
@@ -290,133 +234,6 @@ class LiveEvents(BaseCallbackHandler):
             with self._lock:
                 self._tracker.record_state(namespace, {_NO_CHANNEL: reply}, is_checkpoint=False)
 
-    def _mark_intermediate_replies(self, new: _Reply) -> None:
-        """When a model call begins, marks the replies that are intermediate work, and must go if the run stops.
-
-        These are the finished replies of the same node, which can be private, and all replies of parallel calls of one
-        node, also through `Send`.
-        """
-        for other in self._replies.values():
-            has_finished = bool(other.graph_id)
-            if other.namespace == new.namespace and has_finished:
-                other.may_stay = False
-            elif self._subgraphs.has_chat and node_names(other.namespace) == node_names(new.namespace):
-                other.may_stay = new.may_stay = False
-        self._update_provisional()
-
-    def _update_provisional(self) -> None:
-        """Updates the set of provisional messages, which are withdrawn if the run stops.
-
-        A cancelled node never says which of its texts it would have kept. So in a chat, a text stays only if it is the
-        single candidate.
-
-        A *candidate* is a text that has begun to stream and has `may_stay`. For example, a node and a subagent stream
-        one text each. The node's text is the single candidate, so only the subagent's text is provisional. If a second
-        node begins to stream, all three are provisional.
-        """
-        with self._lock:
-            texts = [reply for reply in self._replies.values() if reply.message.started]
-            candidates = {reply.message.id for reply in texts if reply.may_stay}
-            self._execution.provisional_texts.ids |= {reply.message.id for reply in texts} - candidates
-            if self._subgraphs.has_chat and len(candidates) > 1:
-                self._execution.provisional_texts.ids |= candidates
-            else:
-                self._execution.provisional_texts.ids -= candidates
-
-    def _reader_update(self, namespace: str, changes: Changes, replies: list[_Reply]) -> ReaderUpdate:
-        """Returns the events for a node's new messages, and ends the replies that have not become messages.
-
-        `changes.new` has the new messages that the node has written. `replies` has the texts that its models have
-        streamed. They can differ, because a node may edit or drop a reply, or write a message without a model.
-
-        1. An assistant message for readers is published, and its streamed text, if any, is taken out of `replies`. Any
-           other assistant message is recorded as hidden.
-        2. A tool result is published. If readers have another result for that call, it becomes a correction.
-        3. The texts that remain in `replies` are ended or withdrawn.
-        """
-        # The node has finished, so its texts no longer depend on whether the run stops.
-        self._execution.provisional_texts.ids -= {reply.message.id for reply in replies}
-        self._update_provisional()
-
-        events: list[JsonObject] = []
-        has_message = False
-        for written in changes.new:
-            message = written.message
-            if isinstance(message, AIMessage):
-                reply = _reply_with(message, replies)
-                if self._is_for_readers(namespace, written, is_streamed=reply is not None):
-                    replies = [other for other in replies if other is not reply]
-                    events += self._message_events(namespace, written, reply)
-                    has_message = True
-                else:
-                    self._hidden_messages.add(visible_form(message))
-            elif isinstance(message, ToolMessage):
-                if result := self.result_events(namespace, message, events):
-                    events += result
-                elif correction := self._tracker.replaced_result(namespace, message):
-                    changes.corrections.append(correction)
-        events += self._end_unwritten_replies(replies, has_message=has_message)
-        return ReaderUpdate(events, changes.corrections)
-
-    def _end_unwritten_replies(self, replies: list[_Reply], *, has_message: bool) -> list[JsonObject]:
-        """Returns the events that end the streamed texts that a node has not written as messages.
-
-        `has_message` means that the node has written another assistant message for readers.
-        """
-        events: list[JsonObject] = []
-        has_chat = self._subgraphs.has_chat
-        for reply in replies:
-            # A text counts as a reply if its node returns nothing, or if there is neither a chat nor another message.
-            if reply.is_output or not (has_message or has_chat):
-                events += reply.message.end(WORKER_METADATA if has_chat else None)
-                self._has_reply |= reply.message.started
-            else:
-                events += self._unsaved_replies.end(reply.message, has_reply=has_message or self._has_reply)
-        if self._has_reply:  # a real reply replaces the texts that earlier nodes have left unsaved
-            events += self._unsaved_replies.withdrawals()
-        return events
-
-    def _is_for_readers(self, namespace: str, written: WrittenMessage, *, is_streamed: bool) -> bool:
-        """Reports whether readers get an assistant message that a node has written.
-
-        They get every message of the chat. Outside the chat, they get tool calls that are not hidden, and the streamed
-        texts of workers. A text that was not streamed could be the copy of a hidden reply. A streamed text in another
-        channel than `messages` would be mistaken for the reply.
-        """
-        visible = visible_form(written.message)
-        if written.is_in_chat:
-            return True
-        if visible.calls:
-            return is_streamed or visible not in self._hidden_messages
-        return is_streamed and (written.channel == "messages" or bool(self._subgraphs.subagent_at(namespace)))
-
-    def _message_events(self, namespace: str, written: WrittenMessage, reply: _Reply | None) -> list[JsonObject]:
-        """Returns the events that complete a message. It reuses the streamed text if that has not changed."""
-        _, text, calls, _ = visible_form(written.message)
-        self._has_reply |= bool(text)
-        if not (reply or calls) and self._unsaved_replies.has_stayed(text):
-            return []  # readers have this text from an earlier run, for example as a draft that is approved now
-        subagent = self._subgraphs.subagent_at(namespace)
-        metadata = None if written.is_in_chat or subagent else WORKER_METADATA
-        if reply and "".join(reply.deltas) == text and reply.message.subagent == subagent:
-            live = reply.message
-        else:
-            if reply:  # the model did not stream, the node has changed its text, or the text of a subagent moves
-                reply.message.withdraw()
-            live = self._new_message(subagent)
-            live.write_whole(text)
-        events = [event for call in calls for event in call.events(live.id, metadata)]
-        return live.end(metadata) + [of_subagent(event, subagent) for event in events]
-
-    def _take_replies(self, part_of_namespace: str) -> list[_Reply]:
-        """Removes and returns the replies whose namespace contains a string, such as a task id. "" matches all."""
-        with self._lock:
-            taken = [id for id, reply in self._replies.items() if part_of_namespace in reply.namespace]
-            return [self._replies.pop(id) for id in taken]
-
-    def _new_message(self, subagent: str | None) -> LiveMessage:
-        return LiveMessage(self._execution.writer, self._execution.next_message_id(), "assistant", subagent=subagent)
-
 
 def _newest_call(messages: list[JsonObject], call_id: str) -> tuple[str, JsonObject | None]:
     """Returns the text of the newest message with a call, and the `function` of that call."""
@@ -425,17 +242,3 @@ def _newest_call(messages: list[JsonObject], call_id: str) -> tuple[str, JsonObj
             if is_call(call["id"], call_id):
                 return message.get("content") or "", call["function"]
     return "", None
-
-
-def _reply_with(message: AIMessage, replies: list[_Reply]) -> _Reply | None:
-    """Returns the streamed reply from which a message comes. It compares the ids, and then the texts."""
-    text = str(message.text)
-    by_text = (reply for reply in replies if text and "".join(reply.deltas) == text)
-    return next((reply for reply in replies if reply.graph_id == message.id), None) or next(by_text, None)
-
-
-def node_namespace(details: dict[str, Any]) -> str | None:
-    """Returns the namespace of a node, if the details of `on_chain_start` are those of a node."""
-    metadata = details.get("metadata") or {}
-    is_node = "langgraph_node" in metadata and details.get("name") == metadata["langgraph_node"]
-    return metadata.get("langgraph_checkpoint_ns") if is_node else None

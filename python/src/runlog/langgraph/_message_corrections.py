@@ -52,11 +52,21 @@ def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> 
     """
     before = correction.before
     if before.role == "user":  # only a user message has the same id in the graph and in the transcript
-        return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
-    found = [one for one in reversed(transcript) if one["role"] == before.role and _is_same(one, before)]
+        return _user_message(transcript, correction.id)
+    found = [
+        message for message in reversed(transcript) if message["role"] == before.role and _is_same(message, before)
+    ]
     if correction.is_of_subagent:
-        found = [one for one in found if is_from_subagent(one) and writing_run_of(one, [run_id])]
+        found = [message for message in found if is_from_subagent(message) and writing_run_of(message, [run_id])]
     return found[correction.later] if correction.later < len(found) else None
+
+
+def _user_message(transcript: list[JsonObject], id: str) -> JsonObject | None:
+    return next((message for message in transcript if message["role"] == "user" and message["id"] == id), None)
+
+
+def _call_in(message: JsonObject, call_id: str) -> JsonObject | None:
+    return next((call for call in message.get("toolCalls") or () if is_call(call["id"], call_id)), None)
 
 
 def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
@@ -124,7 +134,7 @@ class _Edit:
         for id in old_ids:
             if id in correction.started_calls:
                 continue  # its tool has begun, so readers keep the arguments that the tool has got
-            if found := next((one for one in message.get("toolCalls") or () if is_call(one["id"], id)), None):
+            if found := _call_in(message, id):
                 self._set_call(message, found, id, new_by_id.get(id))
         for call in after:
             if call.id not in old_ids:

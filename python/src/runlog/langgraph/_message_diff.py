@@ -10,27 +10,22 @@ In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies 
 """
 
 import dataclasses
-import functools
 import re
-import uuid
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from langchain_core.messages import BaseMessage, RemoveMessage, convert_to_messages
-from langgraph.graph.message import REMOVE_ALL_MESSAGES
-from langgraph.types import Overwrite
+from langchain_core.messages import BaseMessage
 
 from .._api_types import JsonObject
 from .._call_ids import logged_id
+from ._channel_messages import Key, keyed_messages
 from ._hidden_messages import HiddenMessages
 from ._human_in_the_loop import EDITS
 from ._message_corrections import Correction
 from ._messages_to_ag_ui import VisibleMessage, text_of, visible_form
+from ._retracted_messages import is_text, removed_by, retracted
 from ._subgraph_visibility import Subgraphs
-
-Key = str | int
-"""The id of a message. For a dictionary or tuple without an id, it is Python's `id()` of that object."""
 
 MessagesByChannel = dict[str, dict[Key, VisibleMessage]]
 """The messages of a state, by channel."""
@@ -109,7 +104,7 @@ class MessageTracker:
         for channel, value, is_chat in self._channels(namespace, values.items()):
             visible: dict[Key, VisibleMessage] = {}
             has_user_message = False
-            for key, message, item in self._messages(channel, value):
+            for key, message, item in keyed_messages(channel, value):
                 if not (entry := self._entries.get(key)):
                     entry = self._entries[key] = _Entry(visible_form(message), namespace, channel, is_chat, item)
                 entry.is_in_chat |= is_chat and is_checkpoint
@@ -129,16 +124,6 @@ class MessageTracker:
         `read` has the messages in the node's input. `reply_ids` has the ids of the replies of its model calls. These
         replies always count as new, because a provider can reuse an id.
 
-        Each channel is compared in three versions: `before` has its messages as the node has read them, `written` has
-        the messages that the node returns, and `_entries` has the newest known version of every message of all
-        channels.
-
-        1. A message of `before` that the write removes can become a correction (see `_retracted`).
-        2. A written message that `_entries` lacks is new.
-        3. A written message that `_entries` has can be unchanged, edited, or moved into the chat (see
-           `_record_rewrite`).
-        4. A tool call that a person has edited becomes a correction.
-
         For example, a node reads `Q1 A1` from the chat, and returns `Q1 A1 A2` with another text in `A1`. The result
         has `A2` as a new message, and a correction for `A1`.
         """
@@ -147,15 +132,11 @@ class MessageTracker:
         is_in_subagent = bool(self._subgraphs.subagent_at(namespace))
         updates: dict[Key, _Entry] = {}  # applied at the end, so that each channel is compared with the old entries
         for channel, value, is_chat in self._channels(namespace, writes):
-            written = {key: (message, item) for key, message, item in self._messages(channel, value)}
+            written = {key: (message, item) for key, message, item in keyed_messages(channel, value)}
             before = read.get(channel, {})
 
-            # The messages that the node has removed.
-            for key in self._retracted([*before], value, written):
-                if self._entries[key].belongs_to(graph, channel) and not self._is_hidden(self._entries[key]):
-                    changes.corrections.append(self._correction(key, None))
+            changes.corrections += self._retractions(graph, channel, before, removed_by(value, before, written))
 
-            # The messages that the node has added or edited.
             last_key = next(reversed(written), None)
             for key, (message, item) in written.items():
                 if key in updates:
@@ -169,11 +150,25 @@ class MessageTracker:
                     updates[key] = entry
         self._entries |= updates
 
-        # The tool calls that a person has edited while approving them.
+        changes.corrections += self._edited_calls(writes)
+        return changes
+
+    def _retractions(
+        self, graph: str, channel: str, before: Collection[Key], removed: set[Key]
+    ) -> Iterator[Correction]:
+        """Yields the corrections that take removed messages away from readers."""
+        if not removed:
+            return
+        for key in retracted({key: self._entries[key].visible for key in before}, removed):
+            entry = self._entries[key]
+            if entry.belongs_to(graph, channel) and not self._is_hidden(entry):
+                yield self._correction(key, None)
+
+    def _edited_calls(self, writes: Sequence[tuple[str, Any]]) -> Iterator[Correction]:
+        """Yields the corrections for the tool calls that a person has edited while approving them."""
         for call_id, edit in dict(writes).get(EDITS, {}).items():
             if correction := self.current_call(logged_id(call_id), edit):
-                changes.corrections.append(correction)
-        return changes
+                yield correction
 
     def _record_rewrite(self, write: _Write, changes: Changes, *, is_in_subagent: bool) -> bool:
         """Adds to `changes` what it means that a node writes a known message. Returns whether to replace its entry."""
@@ -183,7 +178,7 @@ class MessageTracker:
         # The node moves a hidden message, or the final text of a subagent, into the chat.
         if new.is_in_chat and (self._is_hidden(old) or (is_subagents_text and write.is_last)):
             changes.new.append(WrittenMessage(write.message, new.channel, new.is_in_chat))
-            if _is_text(old.visible):  # remove the subagent's copy of the text
+            if is_text(old.visible):  # remove the subagent's copy of the text
                 changes.corrections.append(Correction(str(write.key), old.visible, 0, None, is_of_subagent=True))
             return True
 
@@ -192,7 +187,11 @@ class MessageTracker:
             self._hidden_messages.add(new.visible)
             return True
 
-        # Readers have this message. Check whether the node has edited it.
+        return self._record_edit(write, changes)
+
+    def _record_edit(self, write: _Write, changes: Changes) -> bool:
+        """Like `_record_rewrite`, for a message that readers have."""
+        old, new = self._entries[write.key], write.entry
         new.is_in_chat = old.is_in_chat = old.is_in_chat or new.is_in_chat
         if write.as_read == new.visible:
             return False  # the node only returns what it has read, which must not undo the edit of a parallel node
@@ -208,7 +207,7 @@ class MessageTracker:
     def unwritten(self, namespace: str, values: dict[str, Any]) -> Changes:
         """Records the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
         for channel, value, _ in self._channels(namespace, values.items()):
-            for key, message, item in self._messages(channel, value):
+            for key, message, item in keyed_messages(channel, value):
                 # A reducer makes a message with a new id from a dictionary that a node has written.
                 if key not in self._entries and (twin := self._without_id(visible_form(message))):
                     self._entries[key] = dataclasses.replace(self._entries[twin], item=item)
@@ -249,7 +248,7 @@ class MessageTracker:
         return not entry.is_in_chat and entry.visible in self._hidden_messages
 
     def _is_text_of_subagent(self, entry: _Entry) -> bool:
-        return not entry.is_in_chat and _is_text(entry.visible) and bool(self._subgraphs.subagent_at(entry.namespace))
+        return not entry.is_in_chat and is_text(entry.visible) and bool(self._subgraphs.subagent_at(entry.namespace))
 
     def _without_id(self, visible: VisibleMessage) -> Key | None:
         """Returns the key of a known message without an id that equals `visible`, and has no converted copy yet."""
@@ -259,47 +258,14 @@ class MessageTracker:
     def _correction(self, key: Key, message: BaseMessage | None) -> Correction:
         """Returns the correction that replaces a known message, or removes it if `message` is None."""
         before = self._entries[key].visible
-        equal = [other for other, one in self._entries.items() if one.visible == before and not self._is_hidden(one)]
+        equal = [
+            known for known, entry in self._entries.items() if entry.visible == before and not self._is_hidden(entry)
+        ]
         # The transcript is searched by content, so count the equal messages after this one. Only those with ids count.
-        later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
+        later = sum(isinstance(later_key, str) for later_key in equal[equal.index(key) + 1 :])
         if message is None:
             return Correction(str(key), before, later, None)
         return Correction(str(key), before, later, visible_form(message), message.content)
-
-    def _retracted(self, before: list[Key], value: Any, written: Collection[Key]) -> list[Key]:
-        """Returns the removed messages that readers must lose, too, such as a reply that a guardrail has blocked.
-
-        Most removals only shorten the prompt, and readers keep those messages. There are two exceptions:
-
-        - The write removes the end of the last turn, and keeps all messages before that end.
-        - The write removes an assistant text of the last turn, and keeps the user message of that turn.
-
-        For example, `before` is `Q1 A1 Q2 C R A2`, where `C` is a reply with a tool call, and `R` is its result:
-
-            the write removes    readers lose
-            Q1 A1                nothing
-            C R A2               C R A2 (the first exception)
-            Q1 A1 C R A2         A2 (the second exception)
-            all six              nothing
-        """
-        removed = {item.id for item in _items(value) if isinstance(item, RemoveMessage)}
-        if REMOVE_ALL_MESSAGES in removed or isinstance(value, Overwrite):  # the write replaces the whole list
-            removed = set(before)  # type: ignore[arg-type]
-        if not (gone := {key for key in before if key in removed and key not in written}):
-            return []
-        roles = [self._entries[key].visible.role for key in before]
-        turn_start = max((n for n, role in enumerate(roles) if role == "user"), default=0)
-
-        # The first exception. If only system messages remain, the node has cleared the history.
-        first = min(before.index(key) for key in gone)
-        removes_only_end = first >= turn_start and gone == set(before[first:])
-        if removes_only_end and any(role != "system" for role in roles[:first]):
-            return before[first:]
-
-        # The second exception.
-        if before[turn_start] in gone:
-            return []
-        return [key for key in before[turn_start:] if key in gone and _is_text(self._entries[key].visible)]
 
     def _channels(self, namespace: str, values: Iterable[tuple[str, Any]]) -> Iterator[tuple[str, Any, bool]]:
         """Yields the name and the value of each channel, and whether it is the chat. `messages` comes first."""
@@ -310,43 +276,7 @@ class MessageTracker:
             else:
                 yield channel, value, is_chat
 
-    def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
-        """Yields the key of each message in a value, the message, and the item from which it was converted, if any."""
-        for item in _items(value):
-            cls: type = type(item)
-            if _is_message(cls):
-                if not item.id:
-                    item.id = str(uuid.uuid4())  # as LangGraph does a moment later
-                yield item.id, item, None
-            elif channel == "messages" and isinstance(item, dict | tuple | list):  # a stored tuple is a list
-                for message in _converted(item):
-                    yield message.id or id(item), message, item
-
-
-@functools.lru_cache
-def _is_message(cls: type) -> bool:
-    """Reports whether a class is a real message. It is cached, because `isinstance` is slow for pydantic's classes."""
-    return issubclass(cls, BaseMessage) and not issubclass(cls, RemoveMessage)
-
 
 def _graph(namespace: str) -> str:
     """Returns the names of the nodes around a graph, without the ids of their tasks."""
     return re.sub(r":[^|]*", "", namespace)
-
-
-def _is_text(visible: VisibleMessage) -> bool:
-    return visible.role == "assistant" and not visible.calls
-
-
-def _items(value: Any) -> list[Any]:
-    if isinstance(value, Overwrite):
-        value = value.value
-    return value if isinstance(value, list) else [value]
-
-
-def _converted(item: Any) -> list[BaseMessage]:
-    """Converts `{"role": …}` or `(role, text)` to a list with one message. For other values, the list is empty."""
-    try:
-        return [message for message in convert_to_messages([item]) if not isinstance(message, RemoveMessage)]
-    except (ValueError, KeyError, TypeError, NotImplementedError):
-        return []  # the graph keeps something else under the name `messages`

@@ -31,8 +31,7 @@ def _lacking(pending: list[tuple[str, Any]], nodes: Collection[str], channels: C
     """
     for channel, value in pending:
         if channel == TASKS:
-            sends = value if isinstance(value, list) else [value]
-            yield from (f"the node {one.node}" for one in sends if isinstance(one, Send) and one.node not in nodes)
+            yield from _lacking_targets(value, nodes)
         elif channel in channels or channel == f"branch:to:{END}":
             continue
         elif channel.startswith("branch:to:"):
@@ -40,6 +39,12 @@ def _lacking(pending: list[tuple[str, Any]], nodes: Collection[str], channels: C
         elif channel.startswith("join:") and _has_finished_source(value):
             sources, _, target = channel.removeprefix("join:").rpartition(":")
             yield f"the edge from {sources} to {target}"
+
+
+def _lacking_targets(sends: Any, nodes: Collection[str]) -> Iterator[str]:
+    for send in sends if isinstance(sends, list) else [sends]:
+        if isinstance(send, Send) and send.node not in nodes:
+            yield f"the node {send.node}"
 
 
 def _has_finished_source(value: Any) -> bool:

@@ -53,9 +53,7 @@ class UnsavedReplies:
         held_run = self._execution.held_run
         if held_run.lease_number == 1 and not held_run.is_retry:
             return  # this is the first host
-        # The texts that an earlier host has left unfinished, and that are withdrawn for that reason.
-        cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
-        texts = [one for one in self._own_texts(await self._read_transcript()) if one["id"] not in cut_off]
+        texts = await self._read_finished_texts()
         for reply in filter(is_unsaved_reply, texts):
             self._has_any = True
             if writing_run_of(reply, [held_run.run_id]):
@@ -63,6 +61,11 @@ class UnsavedReplies:
         has_saved_reply = not all(map(is_unsaved_reply, texts))
         if held_run.is_retry and not has_saved_reply:
             await self._publish_again({reply["content"] for reply in texts})
+
+    async def _read_finished_texts(self) -> list[JsonObject]:
+        """Returns this run's texts, except those that are withdrawn because a dead host has left them unfinished."""
+        cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
+        return [text for text in self._own_texts(await self._read_transcript()) if text["id"] not in cut_off]
 
     def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
         """Returns the event that ends an unsaved reply. It withdraws the text if the graph has another reply."""

@@ -32,15 +32,23 @@ def consent_in(payload: Any) -> bool | None:
     if payload is None or isinstance(payload, bool):
         return bool(payload)
     if isinstance(payload, str):
-        word = payload.strip().lower()
-        if word in (*_YES, "yes"):
-            return True
-        return False if word in (*_NO, "no") else None
-    if not isinstance(payload, dict):
-        return None
+        return _consent_in_word(payload.strip().lower())
+    if isinstance(payload, dict):
+        return _consent_in_object(payload)
+    return None
+
+
+def _consent_in_word(word: str) -> bool | None:
+    if word in (*_YES, "yes"):
+        return True
+    return False if word in (*_NO, "no") else None
+
+
+def _consent_in_object(payload: dict[str, Any]) -> bool | None:
     if denies(payload):
         return False
-    if isinstance(decisions := payload.get("decisions"), list):
+    decisions = payload.get("decisions")
+    if isinstance(decisions, list):
         consents = {consent_in(decision) for decision in decisions}
         if consents == {False}:
             return False

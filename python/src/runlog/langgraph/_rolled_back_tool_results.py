@@ -70,24 +70,31 @@ def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: li
     ids = [field_of(message, "id") for message in messages]
     if last_id not in ids[:-1]:
         return False
-
-    # Find the position after the tool results that follow that message.
-    at = ids.index(last_id) + 1
-    while at < len(messages) and field_of(messages[at], "tool_call_id"):
-        at += 1
-
-    # Check that each call of the last reply before that position has its result.
-    open_calls: set[str] = set()
-    for message in messages[:at]:
-        if not (call_id := field_of(message, "tool_call_id")):
-            open_calls = set(calls_in(message))
-        open_calls.discard(call_id)
-    if open_calls:
+    position = _skip_results(messages, ids.index(last_id) + 1)
+    if _has_open_calls(messages[:position]):
         return False
 
     new = [message for message in taken_back_messages if message.id is None or message.id not in ids]
     # A model's prompt must not end with an assistant message.
-    while at == len(messages) and new and new[-1].type == "ai":
+    while position == len(messages) and new and new[-1].type == "ai":
         new.pop()
-    messages[at:at] = new
+    messages[position:position] = new
     return True
+
+
+def _skip_results(messages: list[Any], position: int) -> int:
+    """Returns the first position from this one on that has no tool result."""
+    while position < len(messages) and field_of(messages[position], "tool_call_id"):
+        position += 1
+    return position
+
+
+def _has_open_calls(messages: list[Any]) -> bool:
+    """Reports whether a call of the last reply lacks its result."""
+    open_calls: set[str] = set()
+    for message in messages:
+        call_id = field_of(message, "tool_call_id")
+        if not call_id:
+            open_calls = set(calls_in(message))
+        open_calls.discard(call_id)
+    return bool(open_calls)

@@ -30,7 +30,7 @@ from .._context._change_tracker import context_lost
 from .._context._snapshot import snapshot
 from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
-from ._live_events import node_namespace
+from ._namespaces import node_namespace
 from ._private_api import ERROR, INTERRUPT
 from ._record_format import Operation, SerializedValue, StoredValue
 from ._state_store import StateStore
@@ -52,6 +52,10 @@ class _Work:
     outer: "list[_Work]"
     """The nodes and tools inside which it runs."""
     call_id: str | None = None
+
+    def unrelated_in(self, works: "set[_Work]") -> "set[_Work]":
+        """Returns those of `works` that are neither this work nor inside it."""
+        return {work for work in works if work is not self and self not in work.outer}
 
 
 @dataclass
@@ -211,11 +215,11 @@ class RuntimeContexts(BaseCallbackHandler):
         """Ends a node or a tool. It returns an operation for each context that this work may have changed."""
         self._check_for_changes()
         # All that was inside this work ends with it: inner nodes and tools, and the contexts of inner graphs.
-        self._running = {other for other in self._running if other is not work and work not in other.outer}
+        self._running = work.unrelated_in(self._running)
         self._watches = {namespace: watch for namespace, watch in self._watches.items() if work not in watch.outer}
         operations: list[Operation] = []
         for namespace, watch in self._watches.items():
-            others = {other for other in watch.writers if other is not work and work not in other.outer}
+            others = work.unrelated_in(watch.writers)
             may_have_written = others != watch.writers
             # Work that is cut off runs again, so its changes are not stored now, and it stays among the writers.
             if may_have_written and not cut_off:

@@ -33,23 +33,35 @@ class SteeringMessages:
         messages = checkpoint["channel_values"].get("messages", [])
         if not self.waiting and not self._steer:
             return []
-        if not _is_models_turn(messages) or not _has_next_node(checkpoint):
-            return []
-        is_subgraph = bool(namespace)
-        if is_subgraph and not self._is_in_conversation(messages):
+        if not self._can_add(namespace, messages, checkpoint):
             return []
 
         added, self.waiting = self.waiting, []
         if self._steer:
-            # Several nodes of middleware can run before the model, and each checks the messages only once. So the inbox
-            # is read only before the first of them: once for each last message, or for each checkpoint if it has no id.
-            position = field_of(messages[-1], "id") or parent_id
-            if position not in self._read_after:
-                self._read_after.add(position)
-                added += await self._read_inbox(parent_id)
+            added += await self._read_inbox_once(messages[-1], parent_id)
         messages += [human_message(message) for message in added]
-        self._read_after.update(message["id"] for message in added)
-        return [message["id"] for message in added]
+        added_ids = [message["id"] for message in added]
+        self._read_after.update(added_ids)
+        return added_ids
+
+    def _can_add(self, namespace: str, messages: Any, checkpoint: Checkpoint) -> bool:
+        """Reports whether a model comes next, and talks to the user."""
+        if not _is_models_turn(messages) or not _has_next_node(checkpoint):
+            return False
+        is_subgraph = bool(namespace)
+        return not is_subgraph or self._is_in_conversation(messages)
+
+    async def _read_inbox_once(self, last_message: Any, parent_id: str) -> list[JsonObject]:
+        """Reads the inbox once for each last message, or for each checkpoint if that message has no id.
+
+        Several nodes of middleware can run before the model, and each checks the messages only once. So the inbox is
+        read only before the first of them.
+        """
+        position = field_of(last_message, "id") or parent_id
+        if position in self._read_after:
+            return []
+        self._read_after.add(position)
+        return await self._read_inbox(parent_id)
 
     def _is_in_conversation(self, messages: list[Any]) -> bool:
         """Reports whether a subgraph talks to the user. An agent inside a tool, or with a task of its own, does not."""

@@ -20,9 +20,9 @@ from .._records._exception_codec import cause_of
 from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape
+from ._namespaces import node_names
 from ._state_lineage import GRAPH_STEP
 from ._state_store import StateStore
-from ._subgraph_visibility import node_names
 
 # The prefix of the step names of all model calls. A model call inside a tool does not get the tool's prefix, because
 # the server would then treat the call as a step that has built on the tool's failure.
@@ -93,8 +93,7 @@ class UsageRecorder(BaseCallbackHandler):
     def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: JsonObject) -> None:
         if not (call := self._calls.pop(run_id, None)):
             return
-        first = next((one for choices in (response.generations if response else ()) for one in choices), None)
-        message = getattr(first, "message", None)  # each choice has the tokens of the whole call
+        message = _first_message(response)
         record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
         if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
             record["value"] = {"message": _preview_of(message)}
@@ -147,3 +146,11 @@ def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:
         "cacheWriteInputTokens": input.get("cache_creation"),
     }
     return without_none(tokens)
+
+
+def _first_message(response: LLMResult | None) -> Any:
+    """Returns the message of a model's first choice. Each choice has the tokens of the whole call."""
+    for choices in response.generations if response else ():
+        for choice in choices:
+            return getattr(choice, "message", None)
+    return None

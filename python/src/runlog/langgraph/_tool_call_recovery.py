@@ -19,7 +19,7 @@ from ._messages_to_ag_ui import text_of
 from ._resume_values import forbids_effect
 from ._rolled_back_tool_results import overwrite, result_of
 from ._runtime_context import RuntimeContexts
-from ._unfinished_tool_calls import StartedCall
+from ._started_tool_call import StartedCall
 
 
 class EarlierCalls:

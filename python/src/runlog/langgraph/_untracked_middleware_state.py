@@ -13,9 +13,10 @@ from langgraph.checkpoint.base import PendingWrite
 from langgraph.types import Send
 
 from .._api_types import JsonObject
-from ._live_events import node_namespace
+from ._commit_batch import CounterUpdate
+from ._namespaces import node_namespace
 from ._private_api import NO_TASK
-from ._state_store import CounterUpdate, StateStore
+from ._state_store import StateStore
 
 _COUNTERS = ("run_model_call_count", "run_tool_call_count")
 _SHELL = "shell_session_resources"
@@ -31,7 +32,7 @@ class LimitCounters(BaseCallbackHandler):
         self._nodes: dict[uuid.UUID, str] = {}
         self._unstored: dict[str, JsonObject] = {}  # by the id of the task
         self._earlier: dict[str, JsonObject] = {}  # the counters that earlier hosts have stored, by namespace
-        for change in store.history:
+        for change in store.history.changes:
             for name, namespace, counters in change.record.get("counters", ()):
                 if name == invocation and change.run_id == store.execution.held_run.run_id:
                     self._earlier[namespace] = self._earlier.get(namespace, {}) | counters

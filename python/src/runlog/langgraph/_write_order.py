@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
 
-from ._live_events import node_namespace
+from ._namespaces import node_namespace
 
 
 class _Node(NamedTuple):

@@ -1,0 +1,53 @@
+"""Publishes the messages that a graph's state has from failed runs of other branches.
+
+Two runs that resume the same interrupt are siblings, each in its own branch. The second continues the state of the
+first, which has failed. But the readers of its branch have not got the messages of that run.
+"""
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from ._checkpointer import Saver
+from ._graph_state import GraphState
+from ._live_events import LiveEvents
+from ._message_events import ReaderUpdate
+from ._message_lookup import results_in
+from ._record_format import Operation
+
+
+async def publish_sibling_messages(
+    saver: Saver, live_events: LiveEvents, state_at_interrupt: GraphState, first_after_interrupt: int
+) -> None:
+    """Replays the history since the interrupt, and publishes the changes that this branch has not seen."""
+    store = saver.store
+    branch = set(store.execution.branch["runIds"])
+    republished_in = store.state.republished_in
+
+    # The messages from before the interrupt are not new.
+    for namespace, values in state_at_interrupt.paused_values(store.execution.held_run.thread_id):
+        live_events.record_state(namespace, {channel: saver.load(value) for channel, value in values.items()})
+
+    for index, change in enumerate(store.history.changes[first_after_interrupt:], first_after_interrupt):
+        is_published = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())})
+        update = ReaderUpdate()
+        for namespace, task_id, writes in _writes_in(change.operations, saver):
+            if is_published:
+                live_events.record_writes(namespace, writes)
+            else:
+                output = live_events.of_writes(namespace, writes, task_id)
+                update = ReaderUpdate(update.events + output.events, update.corrections + output.corrections)
+        if update.events or update.corrections:
+            # The operation `shown` ensures that a branch publishes the change only once.
+            await store.commit([["shown", index]], update.events, corrections=update.corrections)
+
+
+def _writes_in(operations: Iterable[Operation], saver: Saver) -> Iterator[tuple[str, str, list[tuple[str, Any]]]]:
+    """Yields the graph's namespace, the task id and the writes for each node or tool call that has ended."""
+    for operation in operations:
+        match operation:
+            case ["writes", _, namespace, _, task_id, writes]:
+                yield namespace, task_id, [(channel, saver.load(value)) for _, channel, value in writes]
+            case ["tool_result", call_key, result]:
+                node_namespace = call_key.partition(" ")[0]  # the first part of the call's key
+                namespace = node_namespace.rpartition("|")[0]
+                yield namespace, "", [("messages", results_in(saver.load(result)))]

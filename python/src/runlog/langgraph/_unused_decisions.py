@@ -1,0 +1,42 @@
+"""Selects the decisions of a run with which LangGraph must resume the graph's interrupts.
+
+An earlier host, or a failed run, can have used some of the decisions already.
+"""
+
+from .._approval_payload import denies
+from .._cluster._run_reads import find_run
+from ._human_in_the_loop import rejection_for
+from ._namespaces import Graph
+from ._resume_values import Decisions
+from ._state_store import StateStore
+
+
+async def unused_decisions(graph: Graph, store: StateStore) -> Decisions:
+    """Returns the resume values that the graph still needs, by the ids of their interrupts."""
+    decisions: Decisions = {}
+    for id, decision in store.resume_values().items():
+        # The graph node has used this decision, and has raised another interrupt. LangGraph would apply the decision
+        # to that interrupt, which no person has seen yet.
+        if id in store.state.superseded_interrupts:
+            continue
+        if await _has_ended_as_waiting(store, store.state.raised_in[id]):
+            decisions[id] = decision
+    return decisions | await _as_rejections(graph, store, decisions)
+
+
+async def _has_ended_as_waiting(store: StateStore, run_id: str) -> bool:
+    run = await find_run(store.execution.nodes, run_id, retry_timeout=store.execution.held_run.retry_timeout)
+    return bool(run and run["status"] == "waiting")
+
+
+async def _as_rejections(graph: Graph, store: StateStore, decisions: Decisions) -> Decisions:
+    """Returns the denials and the cancels (None) in the format that LangChain's approval middleware expects."""
+    denied = {id for id, decision in decisions.items() if decision is None or denies(decision)}
+    if not denied:
+        return {}
+    state = await graph.aget_state({"configurable": {"thread_id": store.execution.held_run.thread_id}})
+    return {
+        interrupt.id: rejection_for(interrupt.value, decisions[interrupt.id])
+        for interrupt in state.interrupts
+        if interrupt.id in denied
+    }
