@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
+from ._api_types import JsonObject
 from ._errors import RunlogError
 from ._events import dicts_in, object_in
 
@@ -50,18 +51,28 @@ def _inline_files(input: Any) -> Iterator[_File]:
         return
     for message in dicts_in(input.get("messages")):
         for part in dicts_in(message.get("content")):
-            # A part has the bytes in `source` or in `data`, or as a data URL.
-            source, metadata = object_in(part, "source"), object_in(part, "metadata")
-            value = source.get("value") or part.get("data") or part.get("url")
-            if not isinstance(value, str):
-                continue
-            prefix = _DATA_URL.match(value)
-            is_inline = prefix or source.get("type") == "data" or value is part.get("data")
-            if is_inline:
-                name = metadata.get("filename") or part.get("filename")
-                kind = source.get("mimeType") or part.get("mimeType") or part.get("type")
-                base64_length = len(value) - (prefix.end() if prefix else 0)
-                yield _File(base64_length, str(name or kind))
+            if file := _inline_file_of(part):
+                yield file
+
+
+def _inline_file_of(part: JsonObject) -> _File | None:
+    """Returns the file of a content part that has its bytes in `source`, in `data`, or as a data URL."""
+    source = object_in(part, "source")
+    value = source.get("value") or part.get("data") or part.get("url")
+    if not isinstance(value, str):
+        return None
+    if prefix := _DATA_URL.match(value):
+        return _File(len(value) - prefix.end(), _name_of(part))
+    if source.get("type") == "data" or value is part.get("data"):
+        return _File(len(value), _name_of(part))
+    return None
+
+
+def _name_of(part: JsonObject) -> str:
+    """Returns the name of a part's file, or else its type."""
+    name = object_in(part, "metadata").get("filename") or part.get("filename")
+    kind = object_in(part, "source").get("mimeType") or part.get("mimeType") or part.get("type")
+    return str(name or kind)
 
 
 def _total_length(files: list[_File]) -> int:

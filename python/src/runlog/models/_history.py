@@ -9,8 +9,9 @@ import hashlib
 from typing import Any, Literal, get_args
 
 from .._api_types import JsonObject
+from .._attachments._prompt_parts import files_in
 from .._cluster._prompt import read_prompt
-from .._rejected_attachments import files_in, read_ahead, read_rejected
+from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
 from ._calls_of_earlier_runs import EarlierCalls

@@ -15,12 +15,12 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
+from .._attachments._prompt_parts import attachments_of
 from .._context._restore_across_runs import LastingContexts
 from .._durations import timeout_of
 from .._events import needs_metadata
 from .._option_names import check_names, flag_of
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, without_untrusted
-from .._rejected_attachments import attachments_of
 from .._run import Run
 from .._runtime._user_functions import await_if_needed, uninterrupted
 from .._step import current_step

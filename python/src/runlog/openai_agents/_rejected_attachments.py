@@ -6,7 +6,9 @@ rearranged `run.messages`, so the evidence comes from the whole branch, and is t
 
 from typing import Any
 
-from .._rejected_attachments import RejectedMessages, attachment_name, attachments_of, read_rejected
+from .._attachments._placeholders import RejectedMessages
+from .._attachments._prompt_parts import attachment_name, attachments_of
+from .._rejected_attachments import read_rejected
 from .._run import Run
 
 

@@ -1,6 +1,7 @@
-"""Reads the step records of the earlier runs of a branch.
+"""Fetches the step records of the earlier turns of a conversation, and caches what was found in them.
 
-They have what the conversation does not show, such as the errors of model calls.
+Each turn is a run of the same branch. Its records have what the messages do not show, such as the errors of model
+calls. An ended run does not change, so a client reads it only once.
 """
 
 import json
@@ -72,13 +73,13 @@ class EarlierRecords:
             raise
 
 
-def run_of_message(id: str, run_ids: Collection[str]) -> str | None:
+def run_of_message(message_id: str, run_ids: Collection[str]) -> str | None:
     """Returns the run whose step has written a message. The id of such a message contains `RUN-EPOCH-NUMBER`."""
     # The id of a run can contain dashes, too. So each part from a dash to an `-EPOCH-NUMBER` is a candidate.
-    ends = [match.start() for match in re.finditer(r"(?=-\d+-\d+)", id)]
-    for start in re.finditer("^|-", id):
+    ends = [match.start() for match in re.finditer(r"(?=-\d+-\d+)", message_id)]
+    for start in re.finditer("^|-", message_id):
         for end in reversed(ends):
-            candidate = id[start.end() : end]
+            candidate = message_id[start.end() : end]
             if candidate in run_ids:
                 return candidate
     return None

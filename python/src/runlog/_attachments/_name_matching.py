@@ -1,0 +1,43 @@
+"""Finds out which attachments of the conversation were in the prompt of a recorded model call.
+
+The record has the names of its attachments, which are digests. But a library can download or convert a file, and so
+change its name. So unknown names stand for the last attachments that no call names. If the conversation has the
+attachments [a, b] and a call names [a, x], then x stands for b.
+"""
+
+from ._evidence import Attachment
+from ._model_call_outcomes import MAX_NAMES, ModelCall
+
+
+class NameMatcher:
+    """Matches the attachments that one run has sent with the names in its calls."""
+
+    def __init__(self, calls: list[ModelCall], attachments: list[Attachment]) -> None:
+        name_lists = [call.attachment_names or [] for call in calls]
+        self._recorded_names = set[str]().union(*name_lists)
+        unknown_names = _unknown_names(max(name_lists, key=len, default=[]), attachments)
+        self._names: dict[Attachment, str] = {}
+        for attachment in reversed(attachments):
+            if attachment.name in self._recorded_names:
+                self._names[attachment] = attachment.name
+            elif unknown_names:
+                self._names[attachment] = unknown_names.pop()
+
+    def recorded_name(self, attachment: Attachment) -> str | None:
+        """Returns the name that the attachment has in the calls, or None if they do not name it."""
+        return self._names.get(attachment)
+
+    def was_in(self, call: ModelCall, attachment: Attachment) -> bool:
+        """Returns whether the prompt of a call had the attachment."""
+        if call.attachment_names is None:
+            # The record is from an earlier version, and counts as having had all attachments. But if other calls of the
+            # run have names, a successful one came before a steering message added the first attachment.
+            return not (call.has_succeeded and self._recorded_names)
+        if name := self.recorded_name(attachment):
+            return name in call.attachment_names
+        return len(call.attachment_names) >= MAX_NAMES  # the record had no room for its name
+
+
+def _unknown_names(names: list[str], attachments: list[Attachment]) -> list[str]:
+    known = {attachment.name for attachment in attachments}
+    return [name for name in names if name not in known]
