@@ -43,17 +43,7 @@ class RunCreator:
     async def ask(self, fields: JsonObject, key: str | None) -> str:
         """Creates a run with the fields that are not None, and returns its id."""
         body = without_none(fields)
-        # Some options need a newer cluster. The error for an old cluster names the options.
-        queue_options: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
-        if body.get("onBusy") in ("enqueue", "interrupt"):
-            queue_options.append(f"onBusy: {body['onBusy']}")
-        job_options = [name for name in ("keepWaiting", "priority") if name in body]
-        if job_options:
-            await self._levels.require(LEVEL_11_JOBS, ", ".join(job_options))
-        if queue_options:
-            await self._levels.require(LEVEL_8_CLAIMS, ", ".join(queue_options))
-        if "timeoutMs" in body:
-            await self._levels.require(LEVEL_10_ENDINGS, "the timeout of a run")
+        await self._require_levels_for(body)
         headers: JsonObject = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
         if "startAt" in body:  # the node converts the time to its own clock
             headers["Runlog-Now"] = lambda: round(wall_time())
@@ -83,6 +73,19 @@ class RunCreator:
         if self._is_open is None:
             self._is_open = bool((await self._nodes.send("GET", "/v1/access")).get("open"))
         return self._is_open
+
+    async def _require_levels_for(self, body: JsonObject) -> None:
+        """Checks that the cluster is new enough for the options of a new run. The error names the options."""
+        queue_options: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
+        if body.get("onBusy") in ("enqueue", "interrupt"):
+            queue_options.append(f"onBusy: {body['onBusy']}")
+        job_options = [name for name in ("keepWaiting", "priority") if name in body]
+        if job_options:
+            await self._levels.require(LEVEL_11_JOBS, ", ".join(job_options))
+        if queue_options:
+            await self._levels.require(LEVEL_8_CLAIMS, ", ".join(queue_options))
+        if "timeoutMs" in body:
+            await self._levels.require(LEVEL_10_ENDINGS, "the timeout of a run")
 
     async def _create(self, body: JsonObject, headers: JsonObject) -> str:
         with naming_attachments(body.get("input")):

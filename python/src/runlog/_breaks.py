@@ -26,7 +26,7 @@ def is_broken_stream(error: BaseException, *, has_begun: bool) -> bool:
     timeout counts only if the stream `has_begun`, because the caller would wait twice for a provider that is down.
     """
     causes = _with_causes(error)
-    names = {kind.__name__ for one in causes for kind in type(one).__mro__}
+    names = {kind.__name__ for cause in causes for kind in type(cause).__mro__}
     if names & _ERRORS_BEFORE_REQUEST:
         return False
     if "APITimeoutError" in names:

@@ -6,10 +6,8 @@ It checks the arguments of each call, and leaves the work to other modules.
 import asyncio
 import dataclasses
 import functools
-import inspect
 import math
 import os
-import re
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
@@ -17,11 +15,21 @@ from datetime import datetime, timedelta
 from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
-from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
+from ._answers import Grant, History, RunInfo, ThreadInfo
 from ._api_types import AppendNumbers, Query
 from ._around_option import Around, checked_around
-from ._ask import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
+from ._ask import Limit, OnBusy, Priority, start_time
 from ._check import Checked, check
+from ._client_arguments import (
+    check_drain_time,
+    check_lease_options,
+    check_serve_options,
+    checked_grant,
+    checked_headers,
+    function_and_name,
+    retain_ms,
+    run_fields,
+)
 from ._cluster._access import read_access
 from ._cluster._change_feed import EDITS, follow_changes, sync_runs
 from ._cluster._history import read_history, read_state
@@ -39,15 +47,16 @@ from ._cluster._run_reads import find_run, read_completed, read_events, read_uns
 from ._cluster._tenant import Tenant
 from ._cluster._thread_tail import follow_thread
 from ._deprecated import deprecated
-from ._durations import seconds_of, timeout_ms
+from ._durations import seconds_of
 from ._errors import RunlogError
 from ._events import to_bytes
 from ._handler import LONGEST_INVOCATION, WakeHandler
-from ._hosting import Host, Hosting, Outcome
+from ._hosted_run import Host
+from ._hosting import Hosting, Outcome
 from ._lease._claims import MAX_TAKEOVERS, Claims
 from ._lease._leases import HeldRun
-from ._option_names import check_names, flag_of, with_checked_methods
-from ._run import Agent, Run, with_typed_input
+from ._option_names import flag_of, with_checked_methods
+from ._run import Agent, Run
 from ._runtime._fork_safe_signals import handle_in_this_process
 from ._serve import Serving
 from ._session import Session, Settings
@@ -59,7 +68,6 @@ from ._typed import (
     RunId,
     TypedAgent,
     agent_of_id,
-    input_fields,
     name_of_agent,
     read_returned,
     typed_id,
@@ -154,16 +162,11 @@ class Client:
         around: Around | None = None,
         global_hooks: bool = True,
     ) -> None:
-        if not 1 <= lease <= 600:
-            raise ValueError(f"lease must be from 1 to 600 seconds, not {lease}")
-        if not 0 <= takeover <= 86_400:
-            raise ValueError(f"takeover must be from 0 to 86,400 seconds, not {takeover}")
-        if max_takeovers < 0:
-            raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
+        check_lease_options(lease, takeover, max_takeovers)
         self._tenant = Tenant(tenant)
         parsed_access = read_access(access)
         nodes = _as_tuple(urls) if urls else parsed_access.servers
-        headers = _checked_headers(headers, parsed_access.headers())
+        headers = checked_headers(headers, parsed_access.headers())
         self._first_session = Session(Settings(nodes, parsed_access, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
@@ -240,7 +243,7 @@ class Client:
         If it cannot have the run within `wait`, it raises RunlogError with the code `lease_held`, `not_ready`,
         `run_ended`, `run_exists`, `thread_busy` or `unreachable`. If its task is cancelled, it releases the run.
         """
-        fn, name = _function_and_name(fn, agent)
+        fn, name = function_and_name(fn, agent)
         if name is not None and run_id is None:
             raise ValueError("record takes the name of an agent only together with run_id")
         tenant = self._tenant
@@ -310,7 +313,7 @@ class Client:
         It also returns after `drain`. When its task is cancelled, it releases its runs. When the client is closed, it
         raises RunlogError with the code `closed`. Exceptions of `fn` go to the logger `runlog`.
         """
-        fn, name = _function_and_name(fn, agent)
+        fn, name = function_and_name(fn, agent)
         result = isinstance(agent, TypedAgent) if result is None else result
         await self._serving(fn, name, prefix, concurrency, idle, on_end, result, summarize)(self._session)
 
@@ -362,7 +365,7 @@ class Client:
         runs. It returns 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
         `too_many_takeovers` if more than `max_takeovers` invocations in a row cut its step off.
         """
-        fn, name = _function_and_name(fn, agent)
+        fn, name = function_and_name(fn, agent)
         if not (work > 0 and within >= 0 and work + within < LONGEST_INVOCATION):
             raise ValueError(f"work and within must be seconds, together less than an hour, not {work} and {within}")
         result = isinstance(agent, TypedAgent) if result is None else result
@@ -405,16 +408,13 @@ class Client:
         beginning of the ids of the runs or their threads, and `max` is the most runs, the oldest first. `summarize`
         is that of `serve`.
         """
-        fn, name = _function_and_name(fn, agent)
+        fn, name = function_and_name(fn, agent)
         if max is not None and (type(max) is not int or max < 1):
             raise ValueError(f"max must be a whole number from 1, not {max!r}")
         fn = summarizing(fn, summarize)
         if summarize:
             await self._session.levels.require(LEVEL_13_LIFETIMES, "summarize")
-        found = await check(self._host(False), fn, name, self._tenant.prefix, self._tenant.in_cluster(prefix), max)
-        diverged = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.diverged]
-        reordered = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.reordered]
-        return dataclasses.replace(found, diverged=diverged, reordered=reordered)
+        return await check(self._host(False), fn, name, self._tenant.in_cluster(prefix), max)
 
     async def drain(self, *, within: float = 25.0) -> None:
         """Hands the runs of `serve` and `record` over to other hosts without cutting off a step.
@@ -423,7 +423,7 @@ class Client:
         remaining runs as the end of `async with` does. If the cluster then does not respond, it returns 2 s later, and
         the leases expire. The other methods still work.
         """
-        _check_drain_time(within)
+        check_drain_time(within)
         await self._session.stop(lambda leases: leases.drain(within))
 
     def drain_on(self, signal: int, *, within: float = 25.0) -> None:
@@ -431,7 +431,7 @@ class Client:
 
         Forks do not inherit this handler, so `multiprocessing` can still end its workers.
         """
-        _check_drain_time(within)
+        check_drain_time(within)
         loop = asyncio.get_running_loop()
         handle_in_this_process(signal, lambda: asyncio.run_coroutine_threadsafe(self.drain(within=within), loop))
 
@@ -485,7 +485,7 @@ class Client:
         """
         if key == "":
             warn_once("the key of ask is empty, so a repeated call creates another run")
-        fields = _run_fields(input, agent, limit, priority, timeout, metadata)
+        fields = run_fields(input, agent, limit, priority, timeout, metadata)
         takeover_window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
         fields["takeoverMs"] = milliseconds(takeover_window)
         fields["onBusy"] = on_busy
@@ -495,7 +495,7 @@ class Client:
         keeps_waiting = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
         fields["keepWaiting"] = keeps_waiting or None
         fields["startAt"] = start_time(start_at)
-        fields["retainMs"] = _retain_ms(retain)
+        fields["retainMs"] = retain_ms(retain)
         fields["runId"] = await self._new_run_id(thread_id, key) if run_id is None else run_id
         created = await self._session.run_creator.ask(self._tenant.sent(fields), key)
         return typed_id(self._tenant.in_program(created), agent)
@@ -591,10 +591,10 @@ class Client:
         - Without `paused`, a pause stays as it is.
         - The other arguments apply to each run, as in `ask`.
         """
-        fields = _run_fields(input, agent, limit, priority, timeout, metadata)
+        fields = run_fields(input, agent, limit, priority, timeout, metadata)
         fields |= {"cron": cron, "zone": zone, "paused": paused}
         if retain is not None:
-            fields["retainMs"] = _retain_ms(retain)
+            fields["retainMs"] = retain_ms(retain)
             await self._levels.require(LEVEL_12_CHANGES, "retain of a schedule")
         await self._levels.require(LEVEL_11_JOBS, "schedules")
         return self._received(
@@ -816,7 +816,7 @@ class Client:
         """
         fields: dict[str, Any] = {} if metadata is None else {"metadata": metadata}
         if retain is not ...:
-            fields["retainMs"] = _retain_ms(retain)
+            fields["retainMs"] = retain_ms(retain)
         path = run_path(self._tenant.in_cluster(run_id))
         return cast(RunInfo, self._received(await self._nodes.send("PATCH", path, to_bytes(fields))))
 
@@ -911,7 +911,7 @@ class Client:
 
         It is valid for at most a day. `sub` names its user in the audit log.
         """
-        fields: dict[str, Any] = {"grants": [self._tenant.grant(_checked_grant(grant)) for grant in grants]}
+        fields: dict[str, Any] = {"grants": [self._tenant.grant(checked_grant(grant)) for grant in grants]}
         fields["expiresInMs"] = milliseconds(seconds_of(expires_in, "expires_in"))
         if sub:
             fields["sub"] = sub
@@ -965,12 +965,7 @@ class Client:
         summarize: Summarize | None,
     ) -> Callable[[Session], Awaitable[int]]:
         """Checks the arguments of `serve`, and returns a function that serves with them."""
-        if not isinstance(concurrency, int) or concurrency < 1:
-            raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-        if idle is not None and not idle >= 0:
-            raise ValueError(f"idle must be 0 or more seconds, not {idle}")
-        if on_end is not None and (not callable(on_end) or inspect.iscoroutinefunction(on_end)):
-            raise TypeError(f"on_end must be a function that takes the outcome and is not async, not {on_end!r}")
+        check_serve_options(concurrency, idle, on_end)
         selection: dict[str, Any] = {"prefix": self._tenant.in_cluster(prefix)}
         if name is not None:
             selection["agent"] = name
@@ -1018,64 +1013,3 @@ class Client:
 
 def _as_tuple(urls: str | Sequence[str]) -> tuple[str, ...]:
     return (urls,) if isinstance(urls, str) else tuple(urls)
-
-
-def _run_fields(
-    input: Any,
-    agent: AnyAgent | None,
-    limit: Limit | None,
-    priority: Priority | None,
-    timeout: float | timedelta | None,
-    metadata: dict[str, Any] | None,
-) -> dict[str, Any]:
-    """Returns the fields that a new run and a schedule have in common."""
-    fields = input_fields(input, agent, metadata) | {"limit": checked_limit(limit)}
-    return fields | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout)}
-
-
-def _checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str]) -> Mapping[str, str] | None:
-    if headers is not None and not isinstance(headers, Mapping):
-        raise TypeError(f"headers must be a mapping, not {type(headers).__name__}")
-    reserved = {"accept", "content-length", "content-type", "host", "runlog-client-level", "user-agent"}
-    reserved.update(map(str.lower, of_access))
-    for name, value in (headers or {}).items():
-        if not isinstance(value, str) or not re.fullmatch(r"[\w-]+:[!-~]([ -~]*[!-~])?", f"{name}:{value}", re.ASCII):
-            raise ValueError(f"the header {name!r} needs a valid name, and a str of printable ASCII as its value")
-        if name.lower() in reserved:
-            raise ValueError(f"the client sets the header {name} itself")
-    return headers
-
-
-def _checked_grant(grant: Grant) -> dict[str, Any]:
-    """Rejects unknown fields. A field that a node ignores would give the ticket more rights than the program means."""
-    if not isinstance(grant, dict):
-        raise TypeError(f"ticket takes a list of grants, which are dicts, not {grant!r}")
-    check_names("a grant", grant, Grant.__annotations__)
-    fixed = grant.get("runs", {})
-    check_names("the `runs` of a grant", fixed, FixedValues.__annotations__)
-    if None in (*grant.values(), *fixed.values()):
-        raise TypeError("a field of a grant is None, so the ticket would not restrict it")
-    return dict(grant)
-
-
-def _function_and_name(fn: Agent | None, agent: AnyAgent | Agent | None) -> tuple[Agent, str | None]:
-    """Returns the agent's function and its name. In the deprecated form of a call, `agent` is the function."""
-    if fn is None and not isinstance(agent, str | TypedAgent):
-        fn, agent = agent, None
-    if not callable(fn):
-        raise TypeError(f"the agent must be an async function that takes the run, not {type(fn).__name__}")
-    return with_typed_input(fn, agent if isinstance(agent, TypedAgent) else None), name_of_agent(agent)
-
-
-def _retain_ms(retain: float | timedelta | None) -> int | None:
-    if retain is None:
-        return None
-    try:
-        return -1 if retain == math.inf else milliseconds(seconds_of(retain, "retain"))
-    except ValueError as error:
-        raise ValueError(f"{error}. To keep a run for ever, use math.inf") from None
-
-
-def _check_drain_time(within: float) -> None:
-    if not within >= 0:
-        raise ValueError(f"within must be 0 or more seconds, not {within}")

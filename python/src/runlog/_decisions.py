@@ -57,7 +57,7 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
         )
     interrupts = await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout)
     earlier_run_ids = {*branch["runIds"][:-1]}  # the last id is that of this run, or of a retry's first run
-    by_id = {one["interruptId"]: one for one in interrupts}
+    by_id = {interrupt["interruptId"]: interrupt for interrupt in interrupts}
     # The decisions are in the input of RUN_STARTED.
     resume = (journal.started or {})["input"]["resume"] if journal.has_decisions else ()
     decisions = []
@@ -67,17 +67,21 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
         is_cancel = resumed["status"] != "resolved"
         payload = None if is_cancel else resumed.get("payload")
         decisions.append(Decision(id, is_cancel, payload, entry, is_in_branch=entry.get("runId") in earlier_run_ids))
-    return decisions, [one for one in interrupts if one["runId"] in earlier_run_ids]
+    return decisions, [interrupt for interrupt in interrupts if interrupt["runId"] in earlier_run_ids]
 
 
 async def read_interrupts(execution: Execution) -> list[JsonObject]:
     """Returns the interrupts for `Run.history`. Only those that this run resolves have a `toolCall`."""
     decisions, interrupts = await read_decisions(execution)
-    for one in decisions:
-        if one.call_id and one.approves_replaced:
-            raise outdated_error(one.id)
+    for decision in decisions:
+        if decision.call_id and decision.approves_replaced:
+            raise outdated_error(decision.id)
     # The agent gets a call only with a decision that resolves its interrupt in this branch.
-    calls = {one.id: await reviewed_call(execution, one) for one in decisions if one.is_in_branch and not one.is_cancel}
+    calls = {
+        decision.id: await reviewed_call(execution, decision)
+        for decision in decisions
+        if decision.is_in_branch and not decision.is_cancel
+    }
     for entry in interrupts:
         entry.pop("toolCall", None)
         if call := calls.get(entry["interruptId"]):

@@ -109,7 +109,7 @@ def object_in(parent: JsonObject, name: str) -> JsonObject:
 
 def dicts_in(*lists: object) -> list[JsonObject]:
     """Returns the objects in those arguments that are lists."""
-    return [one for items in lists if isinstance(items, list | tuple) for one in items if isinstance(one, dict)]
+    return [item for items in lists if isinstance(items, list | tuple) for item in items if isinstance(item, dict)]
 
 
 def parse_object(text: str | bytes) -> JsonObject | None:

@@ -67,4 +67,6 @@ def source_of(part: JsonObject) -> tuple[str, JsonObject]:
 def new_messages(inputs: list[JsonObject], known_ids: set[str]) -> dict[str, JsonObject]:
     """Returns the new user messages in the inputs of an inbox, by their ids. A frontend can send all messages again."""
     sent = (message for input in inputs for message in input.get("messages") or ())
-    return {one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in known_ids}
+    return {
+        message["id"]: message for message in sent if message.get("role") == "user" and message["id"] not in known_ids
+    }

@@ -53,7 +53,7 @@ class Backoff:
         attempts, delay, when = retry.get("attempts"), retry.get("delay"), retry.get("when")
         if isinstance(attempts, bool) or not isinstance(attempts, int) or attempts < 1:
             raise ValueError(f"the attempts of retry must be a whole number from 1, not {attempts!r}")
-        if when is not None and (not callable(when) or isinstance(when, type) or inspect.iscoroutinefunction(when)):
+        if when is not None and not _is_plain_function(when):
             raise TypeError(
                 f"the `when` of retry must be a function that takes the exception and is not async: {when!r}"
             )
@@ -71,9 +71,13 @@ class Backoff:
 
     def pause(self, failures: int, error: Exception) -> float:
         """Returns the seconds between a failed attempt and the next one."""
-        for one in (error, error.__cause__):
-            retry_after_ms = getattr(one, "retry_after_ms", None)
+        for exception in (error, error.__cause__):
+            retry_after_ms = getattr(exception, "retry_after_ms", None)
             if isinstance(retry_after_ms, int | float) and 0 <= retry_after_ms < math.inf:
                 return retry_after_ms / 1000
         doubled = self.delay * 2.0 ** min(failures - 1, 64) * random.uniform(1, 1.25)
         return min(doubled, max(self.delay, _MAX_DELAY))
+
+
+def _is_plain_function(value: object) -> bool:
+    return callable(value) and not isinstance(value, type) and not inspect.iscoroutinefunction(value)

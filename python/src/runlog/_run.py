@@ -1,7 +1,6 @@
 """`Run`, the argument of an agent. Its methods check their arguments, and leave the work to the package `_steps`."""
 
 import asyncio
-import copy
 import functools
 import inspect
 import os
@@ -13,33 +12,30 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cas
 from ._answers import EndStatus, History, Interrupt, Message, UsageSoFar
 from ._api_types import JsonObject
 from ._ask import Limit, checked_limit
-from ._cluster._nodes import logger
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
-from ._errors import RunlogError
-from ._events import UNSET, expects_metadata, needs_metadata, with_metadata, without_none
+from ._events import expects_metadata, needs_metadata, with_metadata, without_none
 from ._option_names import with_checked_methods
 from ._retry import Backoff, Retry
+from ._run_input import build_first_input, build_input
 from ._runtime._threads import context_of_caller
 from ._runtime._user_functions import in_loop
 from ._step import Step
+from ._steps._code_changes import changed
 from ._steps._execution import Execution
-from ._steps._function_step import StepOptions, changed, perform
+from ._steps._function_step import StepOptions, perform
 from ._steps._race import race
 from ._steps._scope import escape
-from ._steps._step_call import StepCall
 from ._steps._token_usage import spent_so_far
-from ._steps._wait_steps import CallStep, SleepStep, take_inbox
+from ._steps._wait_steps import call_child, sleep, take_inbox
 from ._typed import (
     AnyAgent,
     Input,
     Result,
     TypedAgent,
     input_fields,
-    read_input,
     read_returned,
-    restore_input,
     without_unset,
 )
 from ._values._unset_fields import restore_unset
@@ -66,7 +62,6 @@ else:
     RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
 _REJECTION_PAUSE = 0.02  # a thread that catches all exceptions in a loop must not spin
-_WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
 _USUAL_OPTIONS = {is_exact: StepOptions(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
 
 
@@ -139,19 +134,7 @@ class Run(Generic[RunInput]):
         For a TypedAgent, the input of a run that resumes an interrupt also has the fields of `first_input` that it
         lacks, except `messages`. The sender of the decision can replace them.
         """
-        with_typed_input, journal = self._execution.typed_agent, self._execution.journal
-        if not with_typed_input or not journal.has_decisions:
-            return self._with_own_unset(read_input(self._input, with_typed_input))
-        if journal.first_input is None:
-            logger.warning("the input of run %s has only the fields of the decision: %s", self.run_id, _WHY_UNKNOWN)
-            try:
-                return self._with_own_unset(read_input(self._input, with_typed_input))
-            except TypeError as error:
-                raise TypeError(f"the input has only the fields of the decision: {_WHY_UNKNOWN}. So {error}") from error
-        inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
-        value = read_input(copy.deepcopy(inherited) | self._input, with_typed_input)
-        restore_input(value, journal.first_input, journal.first_unset, without={*self._input, "messages"})
-        return self._with_own_unset(value)
+        return cast(RunInput, build_input(self._execution, self._input, self.run_id))
 
     @functools.cached_property
     def first_input(self) -> RunInput:
@@ -160,14 +143,7 @@ class Run(Generic[RunInput]):
         The sender of a decision cannot change it, so take amounts and recipients from here. If somebody has deleted
         that run, this raises RunlogError with the code `no_first_input`.
         """
-        journal = self._execution.journal
-        first = journal.first_input if journal.has_decisions else self._input
-        if first is None:
-            raise RunlogError("no_first_input", _WHY_UNKNOWN)
-        value = read_input(first, self._execution.typed_agent)
-        if not journal.has_decisions:
-            return self._with_own_unset(value)
-        return cast(RunInput, restore_input(value, first, journal.first_unset))
+        return cast(RunInput, build_first_input(self._execution, self._input))
 
     async def history(self) -> History:
         """Returns `messages`, and the interrupts of the earlier runs of this branch with their decisions.
@@ -263,7 +239,7 @@ class Run(Generic[RunInput]):
         seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
         """
         until = end_of(time, self._execution.held_run.clock)
-        await self._on_host(self._wait(SleepStep, name, until))
+        await self._on_host(sleep(self._execution, name, until))
 
     async def inbox(
         self, name: str, *, wait: float | timedelta = 0.0, keep_listening: bool = False
@@ -316,7 +292,7 @@ class Run(Generic[RunInput]):
         code `step_timeout`.
         """
         fields = _child_fields(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
-        returned, unset = await self._on_host(self._wait(CallStep, name, fields))
+        returned, unset = await self._on_host(call_child(self._execution, name, fields))
         result = read_returned(returned, agent)
         restore_unset(result, unset)
         return result
@@ -355,11 +331,13 @@ class Run(Generic[RunInput]):
         `on` has the statuses after which the child runs, by default all. The child finds the status in `caller_status`.
         Call this before the step that creates what the child removes.
         """
-        if on is not None and (isinstance(on, str) or not on or any(one not in get_args(EndStatus) for one in on)):
+        if on is not None and (
+            isinstance(on, str) or not on or any(status not in get_args(EndStatus) for status in on)
+        ):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
         ends = {} if on is None else {"on": sorted({*on})}
         fields = _child_fields(input, agent, None, limit=checked_limit(limit), defer=ends)
-        await self._on_host(self._wait(CallStep, name, fields))
+        await self._on_host(call_child(self._execution, name, fields))
 
     async def changed(self, name: str) -> bool:
         """Returns whether this run takes the new path at a point where the agent's steps have changed.
@@ -417,13 +395,6 @@ class Run(Generic[RunInput]):
         interrupt = with_metadata({"id": id, "reason": reason, **details}, requirements)
         context_of_caller().run(self._execution.add_note, {"interrupt": interrupt})
 
-    def _with_own_unset(self, value: Any) -> RunInput:
-        """Restores which fields of this run's own input were not set."""
-        journal = self._execution.journal
-        of_deferred_child = None if journal.has_decisions else journal.first_unset
-        unset = (self._execution.held_run.metadata or {}).get(UNSET, of_deferred_child)
-        return cast(RunInput, restore_input(value, self._input, unset))
-
     def _options(
         self, repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None
     ) -> StepOptions:
@@ -441,9 +412,8 @@ class Run(Generic[RunInput]):
         if self._execution.held_run.pid != os.getpid():
             work.close()
             raise RuntimeError("a run cannot be used after a fork. Call its steps in the process that has the run")
-        if (
-            not self._execution.held_run.has_global_hooks and current_run() is None
-        ):  # a replay would give it another name
+        # Without the agent's context, a replay would give the step another name.
+        if not self._execution.held_run.has_global_hooks and current_run() is None:
             work.close()
             advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"
             raise RuntimeError(f"with global_hooks=False, the caller of a step needs the agent's context. {advice}")
@@ -452,10 +422,6 @@ class Run(Generic[RunInput]):
             await asyncio.sleep(_REJECTION_PAUSE)
             raise rejection
         return await in_loop(loop, work)
-
-    async def _wait(self, task: Callable[[Execution, str, T], StepCall], name: str, what: T) -> Any:
-        """A task gets its name when it is made, so that must happen in the host's event loop."""
-        return await task(self._execution, escape(name), what).run()
 
 
 def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
@@ -466,7 +432,7 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
     async def with_input(run: Run[Any]) -> Any:
         run._execution.typed_agent = agent
         if not run._execution.journal.has_decisions:  # the first input can be gone, and the agent may not need it
-            run.input = run._with_own_unset(read_input(run._input, agent))
+            run.input = build_input(run._execution, run._input, run.run_id)
         return await fn(run)
 
     return with_input

@@ -133,7 +133,9 @@ class Session:
     async def stop(self, stop: Callable[[Leases], Coroutine[None, None, None]]) -> None:
         """Drains or closes the leases of this session and of its invocations."""
         self._is_stopped = True
-        tasks = [asyncio.create_task(in_loop(loop, stop(one.leases))) for one, loop in [*self._invocations.items()]]
+        tasks = [
+            asyncio.create_task(in_loop(loop, stop(session.leases))) for session, loop in [*self._invocations.items()]
+        ]
         await stop(self.leases)
         if tasks:
             await asyncio.wait(tasks)  # the end of an invocation's event loop cancels its task

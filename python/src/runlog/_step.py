@@ -1,4 +1,9 @@
-"""One attempt at a step. `Step` is what its function gets, and `Attempt` has everything that it has produced."""
+"""One attempt at a step, which is one call of its function.
+
+`Step` is the public argument of that function. It writes into an `Attempt`, which the rest of the package reads. Text
+and reasoning are streamed at once, and are withdrawn if the attempt fails. Tool calls and other events are buffered,
+and are stored together with the step's record.
+"""
 
 import hashlib
 import json
@@ -10,27 +15,70 @@ from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
 from ._api_types import JsonObject
-from ._events import BY_ALIAS, WITHDRAWN, call_events, step_record, to_text, without_none
+from ._events import BY_ALIAS, WITHDRAWN, call_events, step_record, to_text
 from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
-from ._option_names import check_names, meant_by, with_checked_methods
+from ._option_names import with_checked_methods
 from ._records._replay_order import StepsByName
 from ._records._steps_of_earlier_resumes import StepOrigin
-from ._warnings import warn_once
-
-_USAGE_FIELDS = (
-    "provider",
-    "model",
-    "inputTokens",
-    "outputTokens",
-    "totalTokens",
-    "reasoningTokens",
-    "cachedInputTokens",
-    "cacheWriteInputTokens",
-)
+from ._usage_fields import checked_usage
 
 # The name of the step that summarizes a conversation. No step of a user has it, because `escape` encodes "%".
 SUMMARY_STEP = "%summary"
+
+
+@with_checked_methods
+class Step:
+    """The argument of a step's function. Any thread may call its methods."""
+
+    key: str
+    """The same in each attempt, and different for each step. Use it as an idempotency key."""
+    attempt: int
+    """The number of this attempt, from 1."""
+
+    def __init__(self, work: "Attempt", key: str, attempt: int) -> None:
+        self._work = work
+        self.key, self.attempt = key, attempt
+
+    def text(self, delta: str) -> None:
+        """Streams a part of an assistant message at once. The text is withdrawn if the step fails or is cut off."""
+        if not self._work.is_of_summary:
+            self._work.text.write(delta)
+
+    def reasoning(self, delta: str) -> None:
+        """Streams a part of the model's reasoning, as `text` does."""
+        if not self._work.is_of_summary:
+            self._work.reasoning(0).write(delta)
+
+    def progress(self, name: str, value: Any = None) -> None:
+        """Stores a CUSTOM event at once. It stays if the step fails or is cut off.
+
+        An event that the cluster rejects is dropped.
+        """
+        if not isinstance(name, str):
+            raise TypeError(f"the name of progress must be a str, not {type(name).__name__}")
+        if not (self._work.returned or self._work.is_cut_off):
+            self._work.writer.stream_or_drop({"type": "CUSTOM", "name": name, "value": value})
+
+    def tool_call(self, id: str, name: str, arguments: dict[str, Any] | str) -> None:
+        """Adds a tool call to the step's message. It is stored with the step's result, or never."""
+        self._work.call(id, name, arguments)
+
+    def usage(self, tokens: dict[str, str | int | None]) -> None:
+        """Counts the tokens of a model call, however the step and the run end.
+
+        The fields are those of AG-UI: `provider`, `model`, `inputTokens`, `outputTokens`, `cachedInputTokens` and so
+        on. `inputTokens` includes the cached ones.
+        """
+        self._work.count(checked_usage(tokens))
+
+    def emit(self, *events: dict[str, Any]) -> None:
+        """Adds AG-UI events. They are stored with the step's result, or never."""
+        if not all(isinstance(event, dict) for event in events):
+            raise TypeError(f"emit takes dictionaries, each as an argument of its own. {BY_ALIAS}")
+        if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
+            raise TypeError("emit does not take step records")
+        self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
 
 
 class Attempt:
@@ -39,57 +87,68 @@ class Attempt:
     def __init__(self, writer: RunWriter, name: str, origin: StepOrigin, number: int, message_id: str) -> None:
         """`origin` is the run and the name with which the step first began."""
         self.writer, self.name = writer, name
+
+        # Where the attempt runs, and the steps inside it.
         self.outer: Attempt | None = None
         """The step inside which this one runs."""
         self.framework_scope = ""
         """The part of a framework's agent in which the step runs."""
-        self.notes: list[JsonObject] = []
-        """What was added to RUN_FINISHED during the step."""
+        self.span: AbstractContextManager[None] = nullcontext()
+        """Makes the attempt the parent of the program's own spans."""
+        self.context = Context()
+        """The context in which the function was called."""
+        self.uses: Counter[str] = Counter()
+        """How often each name was used for a step inside this one."""
+        self.order: StepsByName | None = None
+        """The order of the steps inside this one."""
+
+        # What it has produced.
         self.text = LiveMessage(writer, message_id, "assistant", name)
         self.end_metadata: dict[str, JsonObject] = {}
         """The metadata of END events, by the id of their message."""
         self.events: list[JsonObject] = []
         """The events that are stored with the record."""
+        self.notes: list[JsonObject] = []
+        """What was added to RUN_FINISHED during the step."""
+        self.record_fields: JsonObject = {}
+        """What an integration adds to the record with which the step ends."""
+        self.run_usage: list[JsonObject] = []
+        """The tokens of the whole run."""
+
+        # What kind of step it is.
+        self.repeat = True
+        """Whether a new host runs the step again if it is cut off."""
+        self.is_model_call = False
+        """Whether the step stores the reply of a model, and shows it. Then its requests need no steps of their own."""
+        self.prompt_mark: JsonObject = {}
+        """What the record of a failed model call says about its prompt."""
         self.result_metadata: JsonObject | None = None
         """The metadata of a tool's result."""
         self.withholds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
-        self.prompt_mark: JsonObject = {}
-        """What the record of a failed model call says about its prompt."""
-        self.is_model_call = False
-        """Whether the step stores the reply of a model, and shows it. Then its requests need no steps of their own."""
-        self.uses: Counter[str] = Counter()
-        """How often each name was used for a step inside this one."""
-        self.order: StepsByName | None = None
-        """The order of the steps inside this one."""
-        self.fails_run = False
-        """Whether a step inside this one has raised the error with which the run must fail."""
-        self.record_fields: JsonObject = {}
-        """What an integration adds to the record with which the step ends."""
-        self.repeat = True
-        """Whether a new host runs the step again if it is cut off."""
-        self.returned = False
-        """Whether the function has returned or raised."""
+
+        # How far its function has got.
+        self.is_detached = False
+        """Whether the function runs in a task of its own, so that the attempt can end without it."""
         self.has_output = False
         """Whether the user's code has returned to an integration. A later exception must not make it run again."""
         self.is_in_hook_exit = False
         """Whether the function has returned, and only the hook `around` goes on. Then the attempt cannot time out."""
+        self.returned = False
+        """Whether the function has returned or raised."""
         self.raised = False
         """Whether the function has raised."""
-        self.is_detached = False
-        """Whether the function runs in a task of its own, so that the attempt can end without it."""
-        self.is_cancelled = False
-        """Whether the caller of a detached attempt was cancelled."""
+
+        # Why it ends without a value.
         self.timeout: TimeoutError | None = None
         """The error of an attempt that has timed out."""
+        self.is_cancelled = False
+        """Whether the caller of a detached attempt was cancelled."""
         self.is_superseded = False
         """Whether another attempt follows. Then no step begins inside this one."""
-        self.run_usage: list[JsonObject] = []
-        """The tokens of the whole run."""
-        self.span: AbstractContextManager[None] = nullcontext()
-        """Makes the attempt the parent of the program's own spans."""
-        self.context = Context()
-        """The context in which the function was called."""
+        self.fails_run = False
+        """Whether a step inside this one has raised the error with which the run must fail."""
+
         self._began = time.monotonic()
         self._is_cut_off = False
         self._reasoning: dict[int, LiveMessage] = {}
@@ -186,71 +245,6 @@ class Attempt:
 
     def _messages(self) -> list[LiveMessage]:
         return [*self._reasoning.values(), *self._earlier_texts, self.text]
-
-
-@with_checked_methods
-class Step:
-    """The argument of a step's function. Any thread may call its methods."""
-
-    key: str
-    """The same in each attempt, and different for each step. Use it as an idempotency key."""
-    attempt: int
-    """The number of this attempt, from 1."""
-
-    def __init__(self, work: Attempt, key: str, attempt: int) -> None:
-        self._work = work
-        self.key, self.attempt = key, attempt
-
-    def text(self, delta: str) -> None:
-        """Streams a part of an assistant message at once. The text is withdrawn if the step fails or is cut off."""
-        if not self._work.is_of_summary:
-            self._work.text.write(delta)
-
-    def reasoning(self, delta: str) -> None:
-        """Streams a part of the model's reasoning, as `text` does."""
-        if not self._work.is_of_summary:
-            self._work.reasoning(0).write(delta)
-
-    def progress(self, name: str, value: Any = None) -> None:
-        """Stores a CUSTOM event at once. It stays if the step fails or is cut off.
-
-        An event that the cluster rejects is dropped.
-        """
-        if not isinstance(name, str):
-            raise TypeError(f"the name of progress must be a str, not {type(name).__name__}")
-        if not (self._work.returned or self._work.is_cut_off):
-            self._work.writer.stream_or_drop({"type": "CUSTOM", "name": name, "value": value})
-
-    def tool_call(self, id: str, name: str, arguments: dict[str, Any] | str) -> None:
-        """Adds a tool call to the step's message. It is stored with the step's result, or never."""
-        self._work.call(id, name, arguments)
-
-    def usage(self, tokens: dict[str, str | int | None]) -> None:
-        """Counts the tokens of a model call, however the step and the run end.
-
-        The fields are those of AG-UI: `provider`, `model`, `inputTokens`, `outputTokens`, `cachedInputTokens` and so
-        on. `inputTokens` includes the cached ones.
-        """
-        given = without_none(tokens)
-        for name, value in given.items():
-            is_count = type(value) is int and value >= 0
-            is_valid = isinstance(value, str) if name in ("provider", "model") else is_count
-            if not is_valid:
-                raise ValueError(f"usage takes `provider`, `model` and whole numbers from 0, not {name!r}: {value!r}")
-            if name not in _USAGE_FIELDS:
-                meant = meant_by(name, _USAGE_FIELDS, closeness=0.9)
-                if meant and meant not in given:  # a misspelling, so this raises TypeError
-                    check_names("usage", [name], _USAGE_FIELDS)
-                warn_once("usage has no field %r, so statistics do not count it", name)
-        self._work.count(given)
-
-    def emit(self, *events: dict[str, Any]) -> None:
-        """Adds AG-UI events. They are stored with the step's result, or never."""
-        if not all(isinstance(event, dict) for event in events):
-            raise TypeError(f"emit takes dictionaries, each as an argument of its own. {BY_ALIAS}")
-        if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
-            raise TypeError("emit does not take step records")
-        self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
 
 
 def key_of(origin: StepOrigin) -> str:

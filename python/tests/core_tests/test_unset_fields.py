@@ -194,7 +194,7 @@ async def test_a_deferred_child_its_copy_and_its_retry(stage: Stage, typed: Any)
 async def test_an_older_cluster_gets_a_deferred_child_without_them(
     stage: Stage, typed: Any, warned: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog._steps._wait_steps.LEVEL_16_UNSET_FIELDS", 1000)
+    monkeypatch.setattr("runlog._steps._child_step.LEVEL_16_UNSET_FIELDS", 1000)
     await stage.turn(lambda run: run.defer("edit", UPDATE, agent=typed))
     [child] = [run async for run in stage.log.runs(agent=typed)]
     assert (await stage.events(child["runId"]))[0].keys() == {"type", "threadId", "runId", "input"}

@@ -55,7 +55,7 @@ async def test_a_check_runs_no_node_and_no_tool(stage: Stage, monkeypatch: pytes
         await stage.release_at(agent, run_id, "pay")
     before = ledger.entries(), (await stage.log.run(run_id))["tail"]
     assert await stage.log.check(agent, prefix=stage.thread_id) == runlog.Checked(1, [])
-    monkeypatch.setattr("runlog._check._AGENT_TIMEOUT", 0.5)  # the graph waits before its next node
+    monkeypatch.setattr("runlog._read_only_replay._AGENT_TIMEOUT", 0.5)  # the graph waits before its next node
     [diverged] = (await stage.log.check(graphs.agent, prefix=stage.thread_id)).diverged
     assert diverged.step == "first#1"
     assert (ledger.entries(), (await stage.log.run(run_id))["tail"]) == before

@@ -7,15 +7,12 @@ An attempt is one call of a step's function. Some more terms:
 - A drain is a graceful shutdown: the host lets running steps finish, and leaves new steps to the next host.
 - A check replays a run read-only, to test whether new code still fits the run's records.
 - A graph is a LangGraph graph. It continues at its checkpoint, and is not replayed.
-- An earlier run has resumed the same interrupts as this run, and has not completed.
 """
 
 import asyncio
 import itertools
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
-from contextvars import copy_context
 from typing import Any, TypeVar
 
 from .._api_types import JsonObject
@@ -32,14 +29,13 @@ from .._records._failures import failed_result, timeout_error, timeout_fields
 from .._records._journal import Journal
 from .._records._model_instructions import instructions_record
 from .._records._replay_order import FatalState
-from .._records._steps_of_earlier_resumes import EarlierStep, StepOrigin
-from .._runtime._determinism_warnings import check_interrupts, check_replay
+from .._records._steps_of_earlier_resumes import StepOrigin
+from .._runtime._determinism_warnings import check_replay
 from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
 from .._tracing import Spans
 from .._typed import AnyAgent
 from ._scope import Scopes, current_framework
-from ._wait import IN_AGENT, Surroundings
 from ._wait_requests import WaitRequests
 from ._wait_scheduler import Waits
 
@@ -62,7 +58,6 @@ class Execution:
         self.branch_query: JsonObject = {"head": held_run.first_run_id}
         """The request parameters that select the messages of `branch` as a prompt."""
         self.has_result_by_call_id = journal.has_result_by_call_id
-        """For each tool call of the run, whether it has a result."""
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
@@ -89,12 +84,12 @@ class Execution:
 
         # The steps.
         self.fatal = FatalState()
+        """Has the error with which the run must fail, even if the agent catches it."""
         self.scopes = Scopes(held_run, writer, journal, self.fatal)
-        self.scopes.agent.on_replayed = self._check_replay
+        self.scopes.agent.on_replayed = self._warn_if_replay_was_slow
         self.open_steps = OpenSteps(held_run)
-        # `provisional_texts` has the streamed texts that must be withdrawn if the run fails. `drain_gate` tracks the
-        # running work, so that a drain knows when it may release the run.
         self.provisional_texts = ProvisionalTexts(writer)
+        """The streamed texts that must be withdrawn if the run fails."""
         self.drain_gate = DrainGate(held_run)
         self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
         self._has_named_host = False
@@ -150,10 +145,8 @@ class Execution:
         """
         if call_id:
             self.begun_calls.add(call_id)
-        # A tool call that is not in `has_result_by_call_id` was made by another run, as an approved call is.
-        concerns_other_runs = self.journal.has_decisions or (
-            call_id is not None and call_id not in self.has_result_by_call_id
-        )
+        is_call_of_other_run = call_id is not None and call_id not in self.has_result_by_call_id  # as an approved call
+        concerns_other_runs = self.journal.has_decisions or is_call_of_other_run
         # Without a recently confirmed lease, another host may have the run. The append then checks the lease.
         if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
             self.writer.defer(step_record(self.with_host(record)))
@@ -163,35 +156,6 @@ class Execution:
     def store_instructions(self, step: str, request: JsonObject) -> None:
         """Stores the instructions in a model request, after the `begin` of its step. Any thread may call this."""
         self.writer.defer(instructions_record(step, request, self.journal.instruction_digests))
-
-    async def end_failed_attempt(self, attempt: Attempt, time_left: float | None) -> None:
-        """Ends a failed attempt, and waits for its inner steps, because the next attempt reuses their names.
-
-        After `time_left` seconds, it cancels the inner steps.
-        """
-        # With this flag, no further step begins inside the attempt.
-        attempt.is_superseded = True
-        # Abandon the waits inside the attempt, because its function has ended.
-        self.waits.recheck()
-        limit = None if time_left is None else self.held_run.call_later(time_left, self.open_steps.cut_off, attempt)
-        try:
-            await self.open_steps.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
-        finally:
-            if limit:
-                limit.cancel()
-        # Remove the attempt's notes, because a new host would not have them either.
-        removed_ids = {id(note) for note in attempt.notes}
-        for notes in (self.notes, *(outer.notes for outer in self.scopes.enclosing())):
-            notes[:] = [note for note in notes if id(note) not in removed_ids]
-
-    def surroundings(self) -> Surroundings:
-        """Returns the steps and the framework parts (such as graph nodes) that enclose the calling code."""
-        if self.scopes.is_in_agent():
-            return IN_AGENT
-        framework, context = current_framework.get(), copy_context()
-        # `drain_gate.steps` has all running work: the attempts of steps, and the parts of frameworks.
-        parts = [part for part in self.drain_gate.steps if not isinstance(part, Attempt) and framework.encloses(part)]
-        return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
 
     def substitute_result(self, result: object, value: Callable[[], Any]) -> None:
         """Registers a substitute for a result that is not JSON: if the agent returns `result`, `value()` is stored."""
@@ -213,7 +177,7 @@ class Execution:
             await asyncio.wait([self.held_run.stopped])
             raise asyncio.CancelledError
         # The run may have given up its concurrency slots for its children. Wait until it has them again.
-        await self.waits.has_slots.wait()
+        await self.waits.slots.are_held.wait()
         if not self.held_run.draining or self.drain_gate.steps.intersection(self.scopes.enclosing()):
             return
         give_up = cut_off or current_framework.get().cut_off
@@ -223,7 +187,6 @@ class Execution:
 
     async def stop_if_check_is_done(self) -> None:
         """In a check, stops the agent before it continues a graph, unless the records of further steps follow."""
-        # `has_unreplayed_steps` says that the agent's scope has records that this host has not replayed yet.
         if self.held_run.is_read_only and not self.scopes.agent.has_unreplayed_steps:
             await self.wait_until_step_may_begin()
 
@@ -237,8 +200,8 @@ class Execution:
 
     def add_note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
-        # The caller is a function that keeps running after its attempt has ended, for example by a timeout.
-        if (outer := self.scopes.attempt()) and outer.is_cut_off:
+        outer = self.scopes.attempt()
+        if outer and outer.is_cut_off:  # the function keeps running after its attempt has ended, as after a timeout
             return
         self.notes.append(note)
         for attempt in self.scopes.enclosing():
@@ -270,16 +233,6 @@ class Execution:
         fields = timeout_fields(timeout_error(attempt.name, took / 1000), repeat=repeat)
         await self.store_failure([], {"step": attempt.name, **fields, "tookMs": took}, call_id)
 
-    async def publish_earlier_results(self) -> None:
-        """Appends the tool results that earlier runs have got, and adds them to the agent's messages."""
-        has_decisions = self.journal.has_decisions
-        # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
-        # again. So the old results of a graph's tools are published only in `finish`.
-        await self._publish_results(
-            [tool for tool in self.journal.earlier_steps.tools if not (has_decisions and tool.is_of_graph)]
-        )
-        self.journal.earlier_steps.add_results(self.branch["messages"])
-
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
         for attempt in self.scopes.enclosing():
@@ -287,33 +240,7 @@ class Execution:
             attempt.fails_run = True
         return self.fatal.fail(error)
 
-    async def finish(self, *, returned: bool) -> None:
-        """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
-        self.scopes.agent_has_raised = not returned
-        self.waits.end_agent(returned=returned)
-        if returned:
-            with suppress(RunlogError):  # the run fails with that error anyway
-                # `caught_up` waits until this host has replayed all records of the agent's scope.
-                await self.scopes.agent.caught_up()
-        await self.open_steps.finish()
-        if returned:
-            for check in self.final_checks:
-                check()
-
-        # Warn of mistakes in the interrupts, and publish the remaining tool results of earlier runs.
-        check_interrupts(self.notes, self.has_result_by_call_id, self.branch["messages"])
-        await self._publish_results(
-            [tool for tool in self.journal.earlier_steps.tools if tool.original_id not in self.has_result_by_call_id]
-        )
-
-    async def _publish_results(self, tools: Sequence[EarlierStep]) -> None:
-        """Appends the result of each earlier tool that has one, unless this run knows its tool call already."""
-        for tool in tools:
-            if tool.result and tool.result["toolCallId"] not in self.has_result_by_call_id:
-                await self.commit([tool.result])
-
-    def _check_replay(self) -> None:
-        """Warns if the replay was slow."""
+    def _warn_if_replay_was_slow(self) -> None:
         if not self.held_run.is_read_only and not self.held_run.probe.is_test:
             check_replay(
                 self.held_run.run_id, len(self.journal.attempt_counts), time.monotonic() - self.journal.first_read_at

@@ -23,21 +23,22 @@ racers_around: ContextVar[tuple[Racer, ...]] = ContextVar("runlog_racers", defau
 """The branches in which the caller runs, and the tasks that wait for their races."""
 
 
-class Listener:
+class OpenInbox:
     """One open inbox step."""
 
     def __init__(self, *, is_taking: bool) -> None:
-        self.owners = (*racers_around.get(), this_task())
+        self.tasks_around = (*racers_around.get(), this_task())
         """The race branches and tasks around the step, the outermost first. The last one is the step's own task."""
         self.is_taking = is_taking
         """Whether the log has the step's messages, or is about to get them."""
         self.is_dismissed = False
         self.ended = asyncio.Event()
+        """Is set when the step has returned or raised."""
 
     def dismiss(self) -> None:
         """Cancels the inbox, unless the log has its result or is about to get it."""
         if not self.is_taking and not self.is_dismissed:
-            self.owners[-1].cancel()
+            self.tasks_around[-1].cancel()
         self.is_dismissed = True
 
 
@@ -49,25 +50,25 @@ class Inboxes:
         """The branches that have lost. Their later inbox steps are dismissed at once."""
         self.with_messages = weakref.WeakSet[Racer]()
         """The branches in which an inbox step has returned messages."""
-        self._open: list[Listener] = []
+        self._open: list[OpenInbox] = []
 
     @contextmanager
-    def opened(self, listener: Listener) -> Iterator[None]:
+    def opened(self, inbox: OpenInbox) -> Iterator[None]:
         """Encloses an inbox from its call to its result."""
-        self._open.append(listener)
-        if not self.losers.isdisjoint(listener.owners):
-            listener.dismiss()
+        self._open.append(inbox)
+        if not self.losers.isdisjoint(inbox.tasks_around):
+            inbox.dismiss()
         try:
             yield
         finally:
-            self._open.remove(listener)
-            listener.ended.set()
+            self._open.remove(inbox)
+            inbox.ended.set()
 
-    def dismiss(self, losers: Iterable[Racer]) -> list[Listener]:
+    def dismiss(self, losers: Iterable[Racer]) -> list[OpenInbox]:
         """Dismisses the open and the later inboxes of some branches. It returns the open ones."""
         new_losers = set(losers)
         self.losers |= new_losers
-        listeners = [one for one in self._open if not new_losers.isdisjoint(one.owners)]
-        for listener in listeners:
-            listener.dismiss()
-        return listeners
+        inboxes = [inbox for inbox in self._open if not new_losers.isdisjoint(inbox.tasks_around)]
+        for inbox in inboxes:
+            inbox.dismiss()
+        return inboxes

@@ -103,7 +103,6 @@ class Scopes:
 
     def is_next(self, escaped: str) -> bool:
         """Returns whether the caller can call a step without diverging: it is recorded, or the replay is over."""
-        # An order is `has_unreplayed_steps` while it has records of earlier hosts that this host has not replayed.
         return not self.order().has_unreplayed_steps or self.is_recorded(escaped)
 
     def is_recorded(self, escaped: str) -> bool:
@@ -113,8 +112,7 @@ class Scopes:
 
     def order(self) -> StepsByName:
         """Returns the order of the caller's scope."""
-        outer = self.attempt()
-        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
+        if order := self._replay_order():
             return order
         # Inside a framework, steps are matched with their records only by name.
         prefix = self._prefix()
@@ -126,10 +124,10 @@ class Scopes:
         """Returns whether an earlier host has got further in the caller's scope. Any thread may call this."""
         if self._held_run.is_read_only:
             return True
-        outer = self.attempt()
-        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
+        if order := self._replay_order():
             return order.has_unreplayed_steps
-        if not (prefix := self._prefix()):  # a graph continues at its checkpoint, and replays nothing
+        prefix = self._prefix()
+        if not prefix:  # a graph continues at its checkpoint, and replays nothing
             return False
         by_name = self._unordered_scopes.get(prefix)
         return by_name.has_unreplayed_steps if by_name else bool(self._journal.records_by_scope.get(prefix))
@@ -149,8 +147,14 @@ class Scopes:
         The step can be in that order if a host has died before it stored the first record of a graph.
         """
         if current_framework.get() is not _NO_FRAMEWORK:
-            # After `forget`, the agent's order no longer waits for the call or the result of this step.
             self.agent.forget(name)
+
+    def _replay_order(self) -> StepsByName | None:
+        """Returns the replay order of the caller's scope. A scope inside a framework has none."""
+        if current_framework.get() is not _NO_FRAMEWORK:
+            return None
+        outer = self.attempt()
+        return outer.order if outer else self.agent
 
     def _warn_of_order(self, step: str) -> None:
         if not self._held_run.is_read_only:

@@ -58,39 +58,26 @@ class StepCall(ABC):
         self._recall = recall
         self._repeat = repeat
         self._call_id = call_id
-        self._cancel_fields: JsonObject = {}  # what an integration adds to the record of a cancel
 
     async def run(self) -> Any:
-        """Registers the step as open while `finish` runs, and returns its result.
-
-        It rejects a call that is too late.
-        """
-        execution, open_steps, fatal = self.execution, self.execution.open_steps, self.execution.fatal
-        # The run must fail. If the agent keeps catching that error and calling steps, stop the run.
-        if fatal.error:
-            fatal.late_calls += 1
-            if fatal.late_calls > _MAX_LATE_CALLS:
-                execution.held_run.stop(fatal.error)
-        # `rejection` returns an error if no step may begin any more, and `reject` raises it.
-        if rejection := open_steps.rejection(self._outer):
-            await open_steps.reject(rejection)
+        """Returns the step's result. Meanwhile the step is registered as open."""
+        execution, open_steps = self.execution, self.execution.open_steps
+        await self._reject_if_too_late()
 
         # Register the step: for the end of the run, for the decision to release the run, and for races.
         running = open_steps.begin_step(self.name, self._outer)
-        execution.waits.begin_step(self.name, of_agent=not self._outer)
-        # `racers_around` has the branches of `Run.race` in which the caller runs. So a race can find its losers' steps.
+        execution.waits.activity.begin_step(self.name, of_agent=not self._outer)
         execution.tasks_around_step[self.name] = (*racers_around.get(), this_task())
         try:
             # The probe lets a crash test end this host at the step.
-            with execution.held_run.probe.step(
-                self.name, repeat=self._repeat, ordered=isinstance(self.order, ReplayOrder)
-            ):
+            is_ordered = isinstance(self.order, ReplayOrder)
+            with execution.held_run.probe.step(self.name, repeat=self._repeat, ordered=is_ordered):
                 return await self._finish_or_record_abort()
         except Abandoned:
             pass
         finally:
             execution.tasks_around_step.pop(self.name, None)
-            execution.waits.end_step(self.name, of_agent=not self._outer)
+            execution.waits.activity.end_step(self.name, of_agent=not self._outer)
             open_steps.end(running)
         # Only an abandoned wait gets here: the agent or the outer step has returned without awaiting it.
         # The count stops a task that keeps catching the cancel and calling steps.
@@ -100,36 +87,55 @@ class StepCall(ABC):
     async def finish(self) -> Any:
         """Returns the step's result, from one of the four sources that the module's docstring lists."""
         journal, earlier = self.execution.journal, self._earlier_step()
-        # A retry of a run inherits some outcomes as optional: the agent need not call those steps. `forget` removes
-        # such a step from the replay order. If the node has numbered these outcomes (`has_turns`), they still return in
-        # the order of their `turn`.
         if journal.is_optional(self.name):
-            self.order.forget(self.name)
-            if journal.has_turns:
-                await self.order.optional_result(journal.finished[self.name].get("turn", 0))
-            return self._replay_outcome(journal.finished[self.name])
+            return await self._replay_optional_outcome()
 
-        # Wait for the step's turn in the replay order.
         begin = self._register_call()
         stored = journal.finished.get(self.name)
-        await self.order.stored_result(self.name, finished=stored is not None)
-        if not stored and journal.has_turns and journal.attempt_counts[self.name]:
-            # Let all optional results go first. The code may react to one by cancelling this step, as it did before.
-            await self.order.optional_result(math.inf)
+        await self._wait_for_turn(is_stored=stored is not None)
         self.execution.fatal.check()
 
-        # The four sources, in the order of the module's docstring.
         if stored:
             return self._replay_outcome(stored)
-        if earlier and (outcome := earlier.copy_of_outcome(self.name)):
-            return await self._adopt(begin, outcome)
+        earlier_outcome = earlier.copy_of_outcome(self.name) if earlier else None
+        if earlier_outcome:
+            return await self._store_earlier_outcome(begin, earlier_outcome)
         if not self._repeat and self._may_have_had_effect(earlier):
-            return await self._interrupt(begin, earlier)
+            return await self._store_interruption(begin, earlier)
         return await self._produce(begin)
 
     @abstractmethod
     async def _produce(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
+
+    async def _reject_if_too_late(self) -> None:
+        """Raises if no step may begin any more. It also stops the run of an agent that ignores the fatal error."""
+        fatal, open_steps = self.execution.fatal, self.execution.open_steps
+        if fatal.error:
+            fatal.late_calls += 1
+            if fatal.late_calls > _MAX_LATE_CALLS:
+                self.execution.held_run.stop(fatal.error)
+        if rejection := open_steps.rejection(self._outer):
+            await open_steps.reject(rejection)
+
+    async def _replay_optional_outcome(self) -> Any:
+        """Replays an outcome that the retry of a run has inherited as optional: the agent need not call that step.
+
+        Such steps are outside the replay order. But if the node has numbered them with a `turn`, they return in turn.
+        """
+        journal = self.execution.journal
+        self.order.forget(self.name)
+        if journal.has_turns:
+            await self.order.optional_result(journal.finished[self.name].get("turn", 0))
+        return self._replay_outcome(journal.finished[self.name])
+
+    async def _wait_for_turn(self, *, is_stored: bool) -> None:
+        """Waits until the replay order has reached this step."""
+        journal = self.execution.journal
+        await self.order.stored_result(self.name, finished=is_stored)
+        if not is_stored and journal.has_turns and journal.attempt_counts[self.name]:
+            # Let all optional results go first. The code may react to one by cancelling this step, as it did before.
+            await self.order.optional_result(math.inf)
 
     async def _finish_or_record_abort(self) -> Any:
         """Calls `finish`. It records a cancel by the agent, and passes a fatal error on to the enclosing steps."""
@@ -141,17 +147,22 @@ class StepCall(ABC):
                 execution.fail(error)
             raise
         except asyncio.CancelledError as error:
-            if not (isinstance(error, Abandoned) or execution.held_run.has_stopped or self._is_cut_off()):
+            if not (isinstance(error, Abandoned) or execution.held_run.has_stopped or self._is_outer_cut_off()):
                 self._record_cancel()
             raise
 
     def _record_cancel(self) -> None:
         """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
         journal = self.execution.journal
-        if not journal.is_optional(self.name) and (cancel := self.order.cancel(self.name)):
-            self.execution.writer.stream(step_record(cancel | self._cancel_fields))
+        cancel = None if journal.is_optional(self.name) else self.order.cancel(self.name)
+        if cancel:
+            self.execution.writer.stream(step_record(cancel | self._cancel_fields()))
         elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
             self._recall(record)
+
+    def _cancel_fields(self) -> JsonObject:
+        """Returns what an integration adds to the record of a cancel."""
+        return {}
 
     def _may_have_had_effect(self, earlier: EarlierStep | None) -> bool:
         """Returns whether an attempt without a known outcome has begun, in this run or in an earlier run."""
@@ -159,7 +170,7 @@ class StepCall(ABC):
         # An earlier run's step without an outcome was cut off, unless a `retry` record says how the attempt has ended.
         return journal.is_cut_off(self.name) or (earlier is not None and not journal.retry_counts[self.name])
 
-    def _is_cut_off(self) -> bool:
+    def _is_outer_cut_off(self) -> bool:
         """Returns whether the outer step was cut off. Its inner steps then store nothing more."""
         return self._outer is not None and self._outer.is_cut_off
 
@@ -168,7 +179,7 @@ class StepCall(ABC):
         journal = self.execution.journal
         if self._call_id is not None:
             return journal.continue_earlier_tool(self._call_id, self.name)
-        # A step that may repeat simply runs again. `others` has the earlier steps that are not tools.
+        # A step that may repeat simply runs again.
         return None if self._repeat else journal.earlier_steps.function_steps.get(self.name)
 
     def _register_call(self) -> JsonObject:
@@ -177,13 +188,13 @@ class StepCall(ABC):
         # `late` marks a step that another task calls after the function of its scope has raised.
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 
-    async def _adopt(self, begin: JsonObject, outcome: JsonObject) -> Any:
+    async def _store_earlier_outcome(self, begin: JsonObject, outcome: JsonObject) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
         await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
         await self.order.new_result(self.name)
         return self._replay_outcome(outcome)
 
-    async def _interrupt(self, begin: JsonObject, earlier: EarlierStep | None) -> Any:
+    async def _store_interruption(self, begin: JsonObject, earlier: EarlierStep | None) -> Any:
         """Stores that the step was cut off and must not run again."""
         record = {"step": self.name, "interrupted": True}
         # If the step began in an earlier run, this run lacks its `begin`. And if the conversation has a result for the

@@ -11,11 +11,14 @@ import asyncio
 import itertools
 import math
 from collections.abc import Callable, Collection, Iterable
+from contextvars import copy_context
 from dataclasses import dataclass, field
 
 from .._api_types import JsonObject
+from .._lease._drain_gate import DrainGate
 from .._step import Attempt
 from .._warnings import warn_once
+from ._scope import Scopes, current_framework
 
 _MAX_KEYS = 10_000  # the most children that the cluster watches for one run
 
@@ -40,50 +43,65 @@ IN_AGENT = Surroundings([], (), lambda: True)
 """Outside all steps and frameworks."""
 
 
+def surroundings_of_caller(scopes: Scopes, gate: DrainGate) -> Surroundings:
+    """Returns the steps and the framework parts that enclose the calling code."""
+    if scopes.is_in_agent():
+        return IN_AGENT
+    framework, context = current_framework.get(), copy_context()
+    # The gate has all running work: the attempts of steps, and the parts of frameworks.
+    parts = [part for part in gate.steps if not isinstance(part, Attempt) and framework.encloses(part)]
+    return Surroundings([*scopes.enclosing()], parts, lambda: context.run(framework.can_release))
+
+
 @dataclass(eq=False)
 class Wait:
     """One wait. It is over at a time, with a message, or at the end of a child."""
 
     name: str
-    around: Surroundings
+    surroundings: Surroundings
     until: int | None = None
     """The time at which the wait ends at the latest."""
-    has_lost: Callable[[], bool] | None = None
+    has_lost_race: Callable[[], bool] | None = None
     """Only an inbox has this. It returns whether the inbox has lost a race, and so must take nothing."""
-    call: JsonObject | None = None
+    child_request: JsonObject | None = None
     """For the call of a child run: the request that creates the child. Its `key` identifies the child."""
-    is_retry: bool = False
+    is_backoff: bool = False
     """Whether it is the pause between two attempts of a step."""
-    checked: bool = False
+    is_checked: bool = False
     """Whether the cluster was asked for the message or the child at least once."""
-    has_missed: bool = False
+    has_missed_message: bool = False
     """Whether a message has come while nobody awaited the inbox."""
-    happened: float = math.inf
-    """When the message was noticed, or the child has ended."""
-    ending: JsonObject = field(default_factory=dict)
+    event_time: float = math.inf
+    """When the message was noticed, or the child has ended. It is infinite until then."""
+    child_state: JsonObject = field(default_factory=dict)
     """The final state of the child, as the cluster has reported it."""
-    over: asyncio.Future[bool] = field(default_factory=asyncio.Future)
+    ended: asyncio.Future[bool] = field(default_factory=asyncio.Future)
     """Resolves to True when the wait is over, and to False if it is abandoned."""
 
     @property
-    def message(self) -> bool:
-        """Whether a message ends the wait."""
-        return self.has_lost is not None and not self.has_lost()
+    def takes_message(self) -> bool:
+        """Whether it is an inbox that the agent still awaits, so that a message ends it."""
+        return self.has_lost_race is not None and not self.has_lost_race()
 
     @property
-    def is_unawaited(self) -> bool:
+    def is_unawaited_inbox(self) -> bool:
         """Whether it is an inbox that nobody awaits at the moment."""
-        return self.has_lost is not None and self.has_lost()
+        return self.has_lost_race is not None and self.has_lost_race()
 
     @property
-    def is_watched(self) -> bool:
+    def needs_message_poll(self) -> bool:
         """Whether the host polls for messages. For an inbox that nobody awaits, it does so only to warn."""
-        return self.message or (self.is_unawaited and not self.has_missed)
+        return self.takes_message or (self.is_unawaited_inbox and not self.has_missed_message)
 
     @property
-    def time(self) -> float:
+    def has_event(self) -> bool:
+        """Whether its message has arrived, or its child has ended."""
+        return self.event_time < math.inf
+
+    @property
+    def end_time(self) -> float:
         """When the wait is over, as far as this host knows."""
-        return self.happened if self.until is None else min(self.until, self.happened)
+        return self.event_time if self.until is None else min(self.until, self.event_time)
 
 
 class OpenWaits:
@@ -91,7 +109,7 @@ class OpenWaits:
 
     def __init__(self) -> None:
         self.by_name: dict[str, Wait] = {}
-        self.running: dict[str, Wait] = {}
+        self.running_children: dict[str, Wait] = {}
         """The calls whose children exist and are not known to have ended, by their keys."""
         # Each wait is in exactly one of these two dicts, by name.
         self._plain_calls: dict[str, Wait] = {}  # the running calls outside all steps and frameworks
@@ -107,30 +125,30 @@ class OpenWaits:
         if wait := self.by_name.pop(name, None):
             self._others.pop(name, None)
             self._plain_calls.pop(name, None)
-            if wait.call:
-                self.running.pop(wait.call["key"], None)
+            if wait.child_request:
+                self.running_children.pop(wait.child_request["key"], None)
 
     def update_child(self, wait: Wait) -> None:
         """Records that the child of a call exists, or has ended."""
-        if not wait.call or self.by_name.get(wait.name) is not wait:
+        if not wait.child_request or self.by_name.get(wait.name) is not wait:
             return
-        if wait.happened < math.inf:
-            self.running.pop(wait.call["key"], None)
+        if wait.has_event:
+            self.running_children.pop(wait.child_request["key"], None)
             self._plain_calls.pop(wait.name, None)
             self._others[wait.name] = wait
         else:
-            self.running[wait.call["key"]] = wait
-            if wait.around is IN_AGENT:
+            self.running_children[wait.child_request["key"]] = wait
+            if wait.surroundings is IN_AGENT:
                 self._plain_calls[wait.name] = self._others.pop(wait.name)
 
     def all(self) -> list[Wait]:
         """Returns the waits that are not over."""
-        return [wait for wait in self.by_name.values() if not wait.over.done()]
+        return [wait for wait in self.by_name.values() if not wait.ended.done()]
 
-    def distinct(self) -> list[Wait]:
-        """Like `all`, but with only one of the plain calls. They are all alike for the decision to keep the run."""
-        others = [wait for wait in self._others.values() if not wait.over.done()]
-        plain_calls = (wait for wait in reversed(self._plain_calls.values()) if not wait.over.done())
+    def representatives(self) -> list[Wait]:
+        """Like `all`, but one wait stands for all plain calls. They are alike for the decision to keep the run."""
+        others = [wait for wait in self._others.values() if not wait.ended.done()]
+        plain_calls = (wait for wait in reversed(self._plain_calls.values()) if not wait.ended.done())
         return [*others, *itertools.islice(plain_calls, 1)]
 
 

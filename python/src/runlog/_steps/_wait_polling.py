@@ -1,6 +1,7 @@
 """Polls the cluster for the messages and child runs that a run waits for, while its host keeps the run.
 
-The poller only records what it learns, in `Wait.happened`. `_wait_scheduler.py` then ends the waits. One long poll (the
+The poller only records what it learns, in `Wait.event_time`. `_wait_scheduler.py` then ends the waits. One long poll
+(the
 "open request") serves all waits of the run. It is replaced when a new wait begins, or when the client changes its node.
 
 In this file, a call is the step that waits for a child run, and an inbox is the step that waits for a message.
@@ -33,20 +34,16 @@ class WaitPoller:
 
     async def check_new(self) -> None:
         """Creates the children of new calls, and checks the inbox for new waits."""
-        # `distinct` lists the open waits, but only one of the running children outside steps and frameworks.
-        waits = self._waits.distinct()
+        waits = self._waits.representatives()
         began = self._clock.now()
-        new = [wait for wait in waits if not wait.checked]
-        if calls := {wait.call["key"]: wait for wait in new if wait.call}:
-            states = await self._requests.create_children([wait.call for wait in new if wait.call])
-            self._record_ended_calls(states, calls)
-        # `is_watched` is true for an inbox that needs to learn of a message.
-        if any(wait.is_watched for wait in new) and await self._requests.has_message():
+        new = [wait for wait in waits if not wait.is_checked]
+        has_new_children = await self._create_children(new)
+        if any(wait.needs_message_poll for wait in new) and await self._requests.has_message():
             self._record_message(new)
         for wait in new:
-            wait.checked = True
+            wait.is_checked = True
             self._waits.update_child(wait)
-        self._lacks_calls |= bool(calls)
+        self._lacks_calls |= has_new_children
         if len(new) == len(waits):  # these requests have covered all waits
             self._known_until = began
 
@@ -55,16 +52,15 @@ class WaitPoller:
 
         It does not rely on the open request, whose node may have stopped responding.
         """
-        running = self._waits.running
-        # The inboxes that still wait for a message. `happened` is infinite until one is noticed.
-        inboxes = [one for one in self._waits.distinct() if one.checked and one.happened == math.inf and one.message]
+        running = self._waits.running_children
+        inboxes = [*filter(_still_lacks_message, self._waits.representatives())]
         if not (running or inboxes) or moment <= self._known_until:
             return
         began = self._clock.now()
         if running:
             response = await self._requests.watch(conditions_of(running, message=False), 0)
             self._record_ended_calls(response.get("calls") or (), running)
-        if any(wait.message for wait in inboxes) and await self._requests.has_message():
+        if any(wait.takes_message for wait in inboxes) and await self._requests.has_message():
             self._record_message(inboxes, latest=moment - 1)  # so that the message sorts before the timer
         self._known_until = began
 
@@ -73,8 +69,8 @@ class WaitPoller:
 
         It raises what the last request has raised.
         """
-        inboxes = {wait for wait in self._waits.distinct() if wait.is_watched}
-        is_needed = bool(inboxes or self._waits.running)
+        inboxes = {wait for wait in self._waits.representatives() if wait.needs_message_poll}
+        is_needed = bool(inboxes or self._waits.running_children)
         if self._task and self._task.done():
             self._task.result()  # raises if the request has failed
         elif self._task and is_needed and self._covers(inboxes):
@@ -94,17 +90,27 @@ class WaitPoller:
             self._task.cancel()
         self._task, self._inboxes = None, set()
 
+    async def _create_children(self, waits: list[Wait]) -> bool:
+        """Creates the children of the calls among some waits. Returns whether there were any."""
+        calls = {wait.child_request["key"]: wait for wait in waits if wait.child_request}
+        if calls:
+            states = await self._requests.create_children([wait.child_request for wait in waits if wait.child_request])
+            self._record_ended_calls(states, calls)
+        return bool(calls)
+
     def _covers(self, inboxes: set[Wait]) -> bool:
         """Returns whether the open request still serves all waits, at the node that the client uses now."""
         return inboxes <= self._inboxes and not self._lacks_calls and self._node == self._requests.nodes.current
 
     async def _poll(self, inboxes: Collection[Wait]) -> None:
         began = time.monotonic()
-        conditions = conditions_of(self._waits.running, message=any(wait.is_watched for wait in inboxes))
+        conditions = conditions_of(
+            self._waits.running_children, message=any(wait.needs_message_poll for wait in inboxes)
+        )
         if not conditions:
             return  # an inbox has just lost its race
         response = await self._requests.watch(conditions, POLL_TIME)
-        self._record_ended_calls(response.get("calls") or (), self._waits.running)
+        self._record_ended_calls(response.get("calls") or (), self._waits.running_children)
         if response.get("message"):
             self._record_message(inboxes)
         elif not response.get("calls"):
@@ -113,20 +119,24 @@ class WaitPoller:
     def _record_ended_calls(self, states: Iterable[JsonObject], calls: Mapping[str, Wait]) -> None:
         now = self._clock.now()
         for state in states:
-            if state.get("ended") and (wait := calls.get(state["key"])):
-                wait.ending = state
+            wait = calls.get(state["key"]) if state.get("ended") else None
+            if wait:
+                wait.child_state = state
                 # `endedAt` is a time of the cluster's clock. Without the skew, it is a time of this host.
-                wait.happened = state["endedAt"] - self._clock.skew if state.get("endedAt") else now
+                wait.event_time = state["endedAt"] - self._clock.skew if state.get("endedAt") else now
                 self._waits.update_child(wait)
 
     def _record_message(self, waits: Collection[Wait], latest: float = math.inf) -> None:
         """Records in the inboxes that a message has arrived, now or at `latest` if that is earlier."""
         now = self._clock.now()
         for wait in waits:
-            # `wait.message` says that the wait is an inbox that the agent still awaits.
-            if wait.message:
-                wait.happened = min(wait.happened, now, latest)
-            elif wait.is_unawaited:  # this inbox takes nothing, so warn unless another inbox takes the message
-                wait.has_missed = True
-                if not any(other.message for other in self._waits.distinct()):
+            if wait.takes_message:
+                wait.event_time = min(wait.event_time, now, latest)
+            elif wait.is_unawaited_inbox:  # this inbox takes nothing, so warn unless another inbox takes the message
+                wait.has_missed_message = True
+                if not any(other.takes_message for other in self._waits.representatives()):
                     warn_of_held_message(wait.name)
+
+
+def _still_lacks_message(wait: Wait) -> bool:
+    return wait.is_checked and not wait.has_event and wait.takes_message

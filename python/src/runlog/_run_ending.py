@@ -1,0 +1,103 @@
+"""Ends a run whose agent has returned or raised: waits for its open steps, and builds the terminal event.
+
+That is RUN_FINISHED or RUN_ERROR. All readers see this event. So what only hosts may see, such as a child's result or
+the details of an exception, goes into a step record just before it.
+"""
+
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ._api_types import JsonObject
+from ._cluster._levels import LEVEL_9_RETRIES, LEVEL_13_LIFETIMES
+from ._errors import RunlogError
+from ._events import EXPECTS, NEEDS, UNSET, step_record, with_metadata
+from ._hosted_run import HostedRun
+from ._lease._run_writer import REJECTIONS
+from ._records._failures import failure_of
+from ._records._terminal_event import error_event, finished_event, usage_field
+from ._runtime._determinism_warnings import check_interrupts
+from ._steps._earlier_tool_results import publish_results_at_end
+from ._steps._execution import Execution
+from ._typed import result_to_json, unset_of_result
+
+
+class Completion(NamedTuple):
+    """The end of a run whose agent has returned. It is not stored yet."""
+
+    status: str
+    """`waiting` if the agent has raised an interrupt, and otherwise `completed`."""
+    events: list[JsonObject]
+    """The last one is RUN_FINISHED."""
+
+
+async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> None:
+    """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
+    execution.scopes.agent_has_raised = not agent_has_returned
+    execution.waits.end_agent(returned=agent_has_returned)
+    if agent_has_returned:
+        with suppress(RunlogError):  # the run fails with that error anyway
+            await execution.scopes.agent.caught_up()
+    await execution.open_steps.finish()
+    if agent_has_returned:
+        for check in execution.final_checks:
+            check()
+    check_interrupts(execution.notes, execution.has_result_by_call_id, execution.branch["messages"])
+    await publish_results_at_end(execution)
+
+
+async def build_completion(hosted: HostedRun, result: Any) -> Completion:
+    """Returns the last events for an agent that has returned `result`."""
+    execution, held_run = hosted.execution, hosted.held_run
+    assert execution is not None
+    finished = finished_event(held_run.run_id, held_run.thread_id, execution.notes) | _usage(hosted)
+    interrupts = finished["outcome"]["interrupts"] if "outcome" in finished else []
+    await _require_levels_for(hosted, interrupts)
+    if interrupts:
+        return Completion("waiting", [finished])
+    if not execution.result_is_stored:
+        return Completion("completed", [finished])
+    return Completion("completed", _with_result(finished, execution, result, is_public=hosted.host.publishes_result))
+
+
+async def store_failure(hosted: HostedRun, failure: Exception) -> None:
+    """Stores RUN_ERROR, after a record with the details of the failure if the log accepts that."""
+    if hosted.execution:
+        hosted.execution.provisional_texts.withdraw()  # the live text of unfinished work leaves the transcript
+    if hosted.journal:  # the journal was read, so all nodes hide step records from readers
+        try:
+            record = step_record(failure_of(failure, hosted.held_run.run_id))
+            return await hosted.writer.end(record, error_event(failure) | _usage(hosted))
+        except RunlogError as error:
+            if error.code not in REJECTIONS:
+                raise
+    await hosted.writer.end(error_event(failure))
+
+
+def _with_result(finished: JsonObject, execution: Execution, result: Any, *, is_public: bool) -> list[JsonObject]:
+    """Returns the last events with the agent's result: in RUN_FINISHED, or else in a step record for the caller."""
+    result_json = result_to_json(execution.result_for_caller(result), execution.typed_agent)
+    if result_json is None:
+        return [finished]
+    unset_fields = unset_of_result(execution.result_for_caller(result), execution.typed_agent)
+    for_caller: JsonObject = {"unset": unset_fields} if unset_fields else {}
+    if is_public:
+        if unset_fields:
+            finished = with_metadata(finished, finished.get("metadata", {}) | {UNSET: unset_fields})
+        finished["result"] = result_json
+    else:
+        for_caller["returned"] = result_json
+    return [step_record(for_caller), finished] if for_caller else [finished]
+
+
+async def _require_levels_for(hosted: HostedRun, interrupts: list[JsonObject]) -> None:
+    """Checks that the cluster is new enough for the options of these interrupts."""
+    levels, retry_timeout = hosted.host.levels, hosted.held_run.retry_timeout
+    if any(EXPECTS in interrupt.get("metadata", ()) for interrupt in interrupts):
+        await levels.require(LEVEL_13_LIFETIMES, "what an interrupt expects", retry_timeout=retry_timeout)
+    if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
+        await levels.require(LEVEL_9_RETRIES, "who may resume an interrupt", retry_timeout=retry_timeout)
+
+
+def _usage(hosted: HostedRun) -> JsonObject:
+    assert hosted.journal is not None
+    return usage_field(hosted.journal.usage, hosted.execution.notes if hosted.execution else [])

@@ -1,0 +1,62 @@
+"""Builds `Run.input` and `Run.first_input` from the JSON in the log.
+
+A run that resumes an interrupt has two inputs: its own, which has the decision, and that of the first run, which began
+the work. For a TypedAgent, the run's own input inherits the fields that it lacks from the first one.
+
+A typed input is also converted to its class. A pydantic model gets back which of its fields were not set ("unset").
+"""
+
+import copy
+from typing import Any
+
+from ._api_types import JsonObject
+from ._cluster._nodes import logger
+from ._errors import RunlogError
+from ._events import UNSET
+from ._steps._execution import Execution
+from ._typed import read_input, restore_input
+
+_WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
+
+
+def build_input(execution: Execution, own_json: JsonObject, run_id: str) -> Any:
+    """Returns `Run.input`. `own_json` is the input in the run's RUN_STARTED."""
+    journal = execution.journal
+    if not execution.typed_agent or not journal.has_decisions:
+        return _own_input(execution, own_json)
+    if journal.first_input is None:
+        logger.warning("the input of run %s has only the fields of the decision: %s", run_id, _WHY_UNKNOWN)
+        try:
+            return _own_input(execution, own_json)
+        except TypeError as error:
+            raise TypeError(f"the input has only the fields of the decision: {_WHY_UNKNOWN}. So {error}") from error
+    inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
+    value = read_input(copy.deepcopy(inherited) | own_json, execution.typed_agent)
+    restore_input(value, journal.first_input, journal.first_unset, without={*own_json, "messages"})
+    return _with_own_unset(execution, own_json, value)
+
+
+def build_first_input(execution: Execution, own_json: JsonObject) -> Any:
+    """Returns `Run.first_input`."""
+    journal = execution.journal
+    if not journal.has_decisions:
+        return _own_input(execution, own_json)
+    if journal.first_input is None:
+        raise RunlogError("no_first_input", _WHY_UNKNOWN)
+    value = read_input(journal.first_input, execution.typed_agent)
+    return restore_input(value, journal.first_input, journal.first_unset)
+
+
+def _own_input(execution: Execution, own_json: JsonObject) -> Any:
+    return _with_own_unset(execution, own_json, read_input(own_json, execution.typed_agent))
+
+
+def _with_own_unset(execution: Execution, own_json: JsonObject, value: Any) -> Any:
+    """Restores which fields of the run's own input were not set.
+
+    Its metadata says that, but a deferred child has none.
+    """
+    journal = execution.journal
+    of_deferred_child = None if journal.has_decisions else journal.first_unset
+    unset = (execution.held_run.metadata or {}).get(UNSET, of_deferred_child)
+    return restore_input(value, own_json, unset)

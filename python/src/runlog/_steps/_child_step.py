@@ -1,0 +1,79 @@
+"""The steps `Run.call` and `Run.defer`, which create a child run.
+
+`call` waits for the child's end, and stores its result. A deferred child runs after this run has ended, so `defer` only
+stores whether the child was created. The request has an idempotency key, so a new host finds the same child.
+"""
+
+import json
+import math
+from typing import Any, NamedTuple
+
+from .._api_types import JsonObject
+from .._cluster._levels import LEVEL_10_ENDINGS, LEVEL_11_JOBS, LEVEL_16_UNSET_FIELDS
+from .._events import UNSET, to_text, without_none
+from .._step import key_of
+from .._typed import ALL_SET_WARNING
+from .._warnings import warn_once
+from ._execution import Execution
+from ._wait import Wait
+from ._wait_step_call import WaitStepCall
+
+
+class ChildResult(NamedTuple):
+    """What a child's agent has returned."""
+
+    value: Any
+    unset: Any
+    """The description of the pydantic fields that were not set in the value."""
+
+
+class ChildStep(WaitStepCall):
+    """One call or deferred child. Some fields of its request need a cluster of a certain level."""
+
+    def __init__(self, execution: Execution, escaped: str, fields: JsonObject) -> None:
+        self._fields = json.loads(to_text(fields))  # a copy, because the caller may change the input later
+        super().__init__(execution, escaped)
+
+    async def _wait(self) -> JsonObject:
+        request = {"key": key_of(self.execution.origin_of(self.name)), **self._fields}
+        await self._drop_unset_fields_for_old_cluster(request)
+        if "defer" in request:
+            state = await self._create_deferred(request)
+        else:
+            state = await self._create_and_wait(request)
+        return await self._store_outcome(state)
+
+    async def _drop_unset_fields_for_old_cluster(self, request: JsonObject) -> None:
+        """If the metadata only describes unset pydantic fields, an older cluster gets the request without it."""
+        needed = LEVEL_16_UNSET_FIELDS if "defer" in request else LEVEL_11_JOBS
+        has_only_unset = list(request.get("metadata", ())) == [UNSET]
+        if has_only_unset and not await self.execution.levels.has(needed, math.inf):
+            warn_once(ALL_SET_WARNING, request.get("agent"), f"the cluster is below level {needed}")
+            del request["metadata"]
+
+    async def _create_deferred(self, request: JsonObject) -> JsonObject:
+        wait_requests = self.execution.wait_requests
+        await wait_requests.require(LEVEL_10_ENDINGS, "a deferred child")
+        [state] = await wait_requests.create_children([request])
+        return state | {"value": None}
+
+    async def _create_and_wait(self, request: JsonObject) -> JsonObject:
+        """Returns the final state of the child. The wait creates it, in one request with other new children."""
+        wait_requests = self.execution.wait_requests
+        if "metadata" in request:
+            await wait_requests.require(LEVEL_11_JOBS, "the metadata of a call")
+        if "timeoutMs" in request:
+            await wait_requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
+        wait = Wait(self.name, self._surroundings, child_request=request)
+        await self.execution.waits.wait(wait)
+        return wait.child_state
+
+    async def _store_outcome(self, state: JsonObject) -> JsonObject:
+        """Stores the child's value or error, from the state that the cluster has reported."""
+        if state.get("error") is None:
+            return await self._store(value=state.get("value"), **without_none({"unset": state.get("unset")}))
+        details = {name: state[name] for name in ("cause", "code", "runId") if state.get(name)}
+        return await self._store(error=state["error"], **details)
+
+    def _result_of(self, record: JsonObject, raised: Exception | None = None) -> ChildResult:
+        return ChildResult(super()._result_of(record, raised), record.get("unset"))

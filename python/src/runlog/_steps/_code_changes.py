@@ -1,0 +1,31 @@
+"""Implements `Run.changed`, which lets a program change its steps while older runs are open, like Temporal's `patched`.
+
+The calling code takes the old path if an earlier host has come past this point without calling `changed`. Otherwise it
+takes the new path, and a marker step stores that choice for later hosts.
+"""
+
+from .._records._replay_order import let_code_run
+from .._step import Step
+from ._execution import Execution
+from ._function_step import perform
+
+
+async def changed(execution: Execution, escaped: str) -> bool:
+    """Returns whether the caller takes the new path. `escaped` is the name of the change after `escape`."""
+    scopes, marker = execution.scopes, f"%changed:{escaped}"
+    order = scopes.order()
+    choices = order.change_markers
+    # If the history expects another call now, let parallel tasks make it first. Do not wait for a later call, because
+    # other results could then overtake this one.
+    if marker not in choices and order.is_call_due and not scopes.is_recorded(marker):
+        await let_code_run()
+    if marker not in choices:
+        takes_new_path = not order.has_unrepeated_calls or scopes.is_recorded(marker)
+        choices[marker] = takes_new_path
+        if takes_new_path:
+            await perform(execution, marker, _true)
+    return choices[marker]
+
+
+async def _true(_: Step) -> bool:
+    return True

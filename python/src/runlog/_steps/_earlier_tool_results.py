@@ -1,0 +1,32 @@
+"""Appends the tool results of earlier runs to this run.
+
+An "earlier run" has resumed the same interrupts as this run, and has not completed. Its tools may have had their
+effects, so they do not run again. This run repeats their results instead, so that its conversation has them.
+"""
+
+from collections.abc import Sequence
+
+from .._records._steps_of_earlier_resumes import EarlierStep
+from ._execution import Execution
+
+
+async def publish_results_at_start(execution: Execution) -> None:
+    """Appends the results before the agent begins, and adds them to its messages."""
+    earlier_steps, has_decisions = execution.journal.earlier_steps, execution.journal.has_decisions
+    # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
+    # again. So the old results of a graph's tools are published only at the end.
+    await _publish(execution, [tool for tool in earlier_steps.tools if not (has_decisions and tool.is_of_graph)])
+    earlier_steps.add_results(execution.branch["messages"])
+
+
+async def publish_results_at_end(execution: Execution) -> None:
+    """Appends the remaining results, when the agent and its steps have ended."""
+    tools = execution.journal.earlier_steps.tools
+    await _publish(execution, [tool for tool in tools if tool.original_id not in execution.has_result_by_call_id])
+
+
+async def _publish(execution: Execution, tools: Sequence[EarlierStep]) -> None:
+    """Appends the result of each tool that has one, unless this run knows its tool call already."""
+    for tool in tools:
+        if tool.result and tool.result["toolCallId"] not in execution.has_result_by_call_id:
+            await execution.commit([tool.result])

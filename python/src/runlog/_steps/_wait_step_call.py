@@ -1,0 +1,55 @@
+"""The base class of the steps that wait instead of running a function: sleep, inbox, and the call of a child run.
+
+Each stores one `begin` record, waits (see `_wait_scheduler.py`), and stores its outcome. The host can release the run
+during the wait. The next host then finds the `begin`, and continues the same wait with the same deadline.
+"""
+
+from abc import abstractmethod
+from typing import Any
+
+from .._api_types import JsonObject
+from .._errors import RunlogError, describe
+from .._events import step_record
+from .._records._exception_codec import cause_of
+from ._execution import Execution
+from ._step_call import StepCall
+from ._wait import surroundings_of_caller
+
+
+class WaitStepCall(StepCall):
+    """One call of a step that waits. `until` is its deadline, if it has one."""
+
+    def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
+        super().__init__(execution, escaped)
+        self._until = until
+        self._surroundings = surroundings_of_caller(execution.scopes, execution.drain_gate)
+
+    @abstractmethod
+    async def _wait(self) -> JsonObject:
+        """Waits, and returns the step's record when it is stored."""
+
+    async def _produce(self, begin: JsonObject) -> Any:
+        await self.execution.wait_until_step_may_begin()
+        # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
+        self.execution.scopes.leave_to_framework(self.name)
+        if earlier_begin := self.execution.journal.begin_records.get(self.name):
+            self._until = earlier_begin.get("until", self._until)
+        else:
+            await self._store_begin(begin)
+        try:
+            record = await self._wait()
+        except (RunlogError, ValueError) as error:  # for example, the log does not take the value
+            record = await self._store(error=describe(error), cause=cause_of(error))
+        return await self._hand_over(record)
+
+    async def _store_begin(self, begin: JsonObject) -> None:
+        execution = self.execution
+        if self._until is not None:
+            begin |= execution.held_run.clock.wait_fields(self._until)
+        execution.journal.add_record(begin)
+        await execution.writer.commit_shared(step_record(execution.with_host(begin)))
+
+    async def _store(self, **outcome: Any) -> JsonObject:
+        record = {"step": self.name, **outcome}
+        await self.execution.writer.commit_shared(step_record(record))
+        return record
