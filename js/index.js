@@ -2,19 +2,20 @@
 // records the steps or the events of an agent, serves queued runs, and takes over runs whose host has died.
 import { agentOf, defineAgent, isDeclared } from "./src/client/typed-agent.js";
 import { PageClient } from "./src/client/frontend-client.js";
-import { readRunHistory } from "./src/cluster/history.js";
+import { readRunHistory } from "./src/cluster/run-history.js";
 import { RunlogError } from "./src/errors.js";
 import { Claims } from "./src/lease/claims.js";
 import { avoidSilentNodes, endsInTime } from "./src/lease/drain-deadline.js";
-import { givenUpError } from "./src/lease/held-run.js";
-import { Leases, dropHeldRun } from "./src/lease/leases.js";
+import { givenUpError } from "./src/lease/held-run-errors.js";
+import { Leases } from "./src/lease/leases.js";
+import { dropHeldRun } from "./src/lease/held-run-registry.js";
 import { check } from "./src/hosting/replay-check.js";
 import { recordRun } from "./src/hosting/record-run.js";
 import { ServeLoop } from "./src/hosting/serve.js";
 import { checkSummarize } from "./src/hosting/summarize-option.js";
 import { Refusal, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
 import { checkCount, checkDuration, checkTakeover, flagOf, optionError } from "./src/options/value-checks.js";
-import { checkOptions, warnOfOptions } from "./src/options/option-names.js";
+import { checkOptions, warnOfOptions } from "./src/options/option-checks.js";
 import { pause, settlesWithin } from "./src/platform/timers.js";
 import { onAbort, sharedSignal } from "./src/platform/abort-signals.js";
 import { currentRun } from "./src/runtime/async-context.js";

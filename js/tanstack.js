@@ -1,6 +1,6 @@
 // runlog for TanStack AI: a chat with steps, and stores, locks and run logs. tanstack.d.ts describes these names.
 import { Runlog, runlog } from "./index.js";
-import { checkOptions } from "./src/options/option-names.js";
+import { checkOptions } from "./src/options/option-checks.js";
 import { interruptStore } from "./src/tanstack/interrupt-store.js";
 import { lockStore } from "./src/tanstack/lock-store.js";
 import { messageStore } from "./src/tanstack/message-store.js";

@@ -87,3 +87,15 @@ export const summaryType = "runlog.summary";
  * @param {any[]} messages
  */
 export const hasSummary = (messages) => messages.some(({ metadata }) => metadata?.[summaryType]);
+
+/**
+ * Reports whether an event begins a retry, and so withdraws the partial reply of the failed run.
+ * @param {any} event
+ */
+export const isRetry = (event) => event?.type === "RUN_STARTED" && event.metadata?.["runlog.retry"] !== undefined;
+
+/**
+ * Reports whether an event brings the messages of a queued run into the run that has taken them.
+ * @param {any} event
+ */
+export const isTaken = (event) => event?.type === "CUSTOM" && event.name === "runlog.taken";

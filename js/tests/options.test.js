@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { StepFailed, defineAgent, runlog } from "../index.js";
-import { checkOptions, optionNames } from "../src/options/option-names.js";
+import { checkOptions } from "../src/options/option-checks.js";
+import { optionNames } from "../src/options/option-names.js";
 import { startCluster } from "./stage.js";
 
 /** @type {import("./stage.js").Cluster} */

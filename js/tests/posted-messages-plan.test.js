@@ -5,7 +5,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { listOf } from "../src/conversation/posted-messages-parser.js";
-import { followsKey, planOf } from "../src/conversation/posted-messages-plan.js";
+import { followsKey } from "../src/conversation/posted-queue-edits.js";
+import { planOf } from "../src/conversation/posted-messages-plan.js";
 
 /**
  * @param {string} word

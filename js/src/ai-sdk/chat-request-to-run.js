@@ -4,7 +4,7 @@
 //
 // "Logged" messages are UI messages built from the log, and "shown" messages are those of the frontend. A "row" is a
 // message that an app has saved in its own database table.
-import { cancelRunsBeforeEdit, cancellingResume, cancelReplacedInQueue } from "../client/posted-messages-requests.js";
+import { cancelRunsBeforeEdit, cancellingResume, cancelReplacedInQueue } from "../client/replaced-run-cancels.js";
 import { branchPointAfter } from "../cluster/branch-search.js";
 import { readThread } from "../cluster/history.js";
 import { claimsLevel } from "../cluster/levels.js";

@@ -2,7 +2,7 @@
 // cluster, which has the tenant's prefix.
 import { askAsAllowed } from "../client/ask.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { tail } from "../cluster/tail.js";
 /** @import { AskOptions, Client, Init, Nodes } from "../types.js" */
 /** @import { ChatRequest } from "./chat-request-to-run.js" */

@@ -9,7 +9,7 @@
 //     thread that has begun.
 //   - A chat whose thread is deleted sends only its new message, until the cluster forgets the id.
 import { checkCount, timeoutOf } from "../options/value-checks.js";
-import { checkOptions, warnOfOptions } from "../options/option-names.js";
+import { checkOptions, warnOfOptions } from "../options/option-checks.js";
 import { ChatRequests } from "./chat-request-queue.js";
 import { idOf, watchedChat } from "./ui-framework-chats.js";
 import { ThreadWatcher } from "./thread-watcher.js";

@@ -7,7 +7,7 @@
 // and u3, which is queued. The chat gets u1 a1 u2, an empty a2, and u3. It then "joins" the run: it streams it into a2.
 //
 // A run can take queued user messages from its inbox. Each such take (inbox-messages.js) begins another reply.
-import { readRun } from "../cluster/nodes.js";
+import { readRun } from "../cluster/api-paths.js";
 import { userMessagesOf } from "./chat-view.js";
 import { withUnsentDecisions } from "./frontend-decisions.js";
 import { replyAfter, splitAt } from "./inbox-messages.js";

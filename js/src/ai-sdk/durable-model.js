@@ -6,7 +6,7 @@
 //
 // `loop` (invoke-state.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
 // of a step's function: it streams the text to the log, and collects the events and the tokens for the step record.
-import { markOf } from "../conversation/rejected-attachments.js";
+import { markOf } from "../conversation/attachment-names.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { withShortId, withNumberedCalls } from "./provider-call-ids.js";

@@ -1,6 +1,7 @@
 // The AI SDK gets its model and its tools from the options of `streamText`. This file wraps them there, so that each
 // model call, tool call and repair of a tool call is a step, whose result a new host reads from the log.
-import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
+import { attachmentsOf } from "../conversation/attachment-parts.js";
+import { withNotes } from "../conversation/rejected-attachment-notes.js";
 import { checkApprovals } from "./approval-guards.js";
 import { durableModel, silentModel } from "./durable-model.js";
 import { durableTool, durableRepair } from "./durable-tools.js";

@@ -1,8 +1,8 @@
 // While a run works, it can take queued runs from its inbox. Their user messages then become part of that run. This is
 // called a take. A chat shows such a run as several replies: each take ends one reply and begins the next one.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
-import { isTaken } from "../cluster/history.js";
-import { readRun } from "../cluster/nodes.js";
+import { isTaken } from "../events.js";
+import { readRun } from "../cluster/api-paths.js";
 import { replyIdOf, replyOf } from "./reply-identity.js";
 import { toUIMessages } from "./to-ui-messages.js";
 import { defined } from "./ui-message-parts.js";

@@ -7,13 +7,13 @@
 //
 // `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
 // on its old path.
-import { withoutOverruledDenials } from "../cluster/history.js";
+import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
 import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
 import { flagOf } from "../options/value-checks.js";
-import { rejectMistakes } from "../options/option-names.js";
+import { rejectMistakes } from "../options/option-checks.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
 import { withRealApprovals } from "./approval-guards.js";
 import {

@@ -1,5 +1,5 @@
 // The option `waitMs` of chats and routes. It limits the wait during an outage, but lets slow work go on.
-import { threadPath } from "../cluster/nodes.js";
+import { threadPath } from "../cluster/api-paths.js";
 import { RunlogError } from "../errors.js";
 import { timeoutOf } from "../options/value-checks.js";
 import { settlesWithin, unlessAborted } from "../platform/timers.js";

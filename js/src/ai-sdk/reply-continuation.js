@@ -1,6 +1,6 @@
 // A reply pauses when a tool call needs the user's approval, or when the frontend runs the tool. `useChat` then posts
 // its copy of that reply, with the approvals and outputs. This file creates the run that continues the reply.
-import { cancellingResume } from "../client/posted-messages-requests.js";
+import { cancellingResume } from "../client/replaced-run-cancels.js";
 import { fallback, hasCode } from "../errors.js";
 import { digest } from "../platform/digest.js";
 import { planFor } from "./chat-request-plan.js";

@@ -4,7 +4,7 @@ import { readThread } from "../cluster/history.js";
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { checkName, flagOf, optionError } from "../options/value-checks.js";
-import { checkOptions } from "../options/option-names.js";
+import { checkOptions } from "../options/option-checks.js";
 import { ChatRequests } from "./chat-request-queue.js";
 import { send } from "./chat-request-to-run.js";
 import { cancel } from "./chat-runs.js";

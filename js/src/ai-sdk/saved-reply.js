@@ -10,7 +10,7 @@
 import { readBranch, readThread } from "../cluster/history.js";
 import { fallback } from "../errors.js";
 import { checkName } from "../options/value-checks.js";
-import { checkOptions } from "../options/option-names.js";
+import { checkOptions } from "../options/option-checks.js";
 import { createFilter } from "./hidden-parts.js";
 import { markOf } from "./event-metadata.js";
 import { sourcedMessages, toUIMessages } from "./to-ui-messages.js";

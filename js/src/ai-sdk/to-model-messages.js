@@ -1,9 +1,9 @@
 // Converts AG-UI messages into the messages that the AI SDK gives a model. It goes through UI messages, which already
 // join each call with its approval and result.
-import { leftOutNote } from "../conversation/rejected-attachments.js";
+import { leftOutNote } from "../conversation/rejected-attachment-notes.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { hasSummary } from "../events.js";
-import { checkOptions } from "../options/option-names.js";
+import { checkOptions } from "../options/option-checks.js";
 import { contentOf } from "./model-message-parts.js";
 import { PromptBuilder } from "./prompt-builder.js";
 import { withoutRoleOptions, withoutLooseIds } from "./provider-options-filter.js";

@@ -2,7 +2,7 @@
 // retry creates no second run.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/levels.js";
-import { isTransient } from "../cluster/nodes.js";
+import { isTransient } from "../cluster/request-failures.js";
 import { hasCode } from "../errors.js";
 import {
   flagOf,
@@ -53,11 +53,8 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   if (keepWaiting || priority)
     await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
-  const queueOptions = Object.entries(waitOptions)
-    .filter(([, value]) => value !== undefined)
-    .map(([name]) => name);
-  if (queueing.includes(options.onBusy ?? "")) queueOptions.push(`onBusy: "${options.onBusy}"`);
-  if (queueOptions.length > 0) await level.need(claimsLevel, `the option ${queueOptions[0]}`, signal);
+  const queueOption = firstQueueOptionOf(waitOptions, options.onBusy);
+  if (queueOption) await level.need(claimsLevel, `the option ${queueOption}`, signal);
 
   // Build the request. `tenant.sent` adds the tenant's prefix to the ids, and `tenant.received` removes it.
   const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
@@ -126,6 +123,16 @@ function waitOptionsOf({ agent, startAt, limit, onBusy }) {
   if (onBusy && !["allow", "reject", ...queueing].includes(onBusy))
     throw optionError("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
   return { agent: agentOf(agent), startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
+}
+
+/**
+ * Names the first given option that makes a run wait in a queue, for an error message.
+ * @param {Record<string, unknown>} waitOptions
+ * @param {string | undefined} onBusy
+ */
+function firstQueueOptionOf(waitOptions, onBusy) {
+  for (const [name, value] of Object.entries(waitOptions)) if (value !== undefined) return name;
+  return queueing.includes(onBusy ?? "") ? `onBusy: "${onBusy}"` : undefined;
 }
 
 /** @param {AskOptions["startAt"]} startAt */

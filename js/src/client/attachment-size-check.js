@@ -15,19 +15,26 @@ export function attachmentsOf(input) {
   const parts = Array.isArray(input?.messages)
     ? input.messages.flatMap((/** @type {any} */ message) => message?.content ?? [])
     : [];
-  return parts.flatMap((/** @type {any} */ part) => {
-    const { source, metadata, data, url, filename, mimeType, type } = part ?? {};
-    const value = source?.value ?? data ?? url;
-    if (typeof value !== "string") return [];
-    const [prefix] = /^data:[^,]*;base64,/.exec(value) ?? [""];
-    const isData = prefix !== "" || source?.type === "data" || value === data;
-    return isData
-      ? {
-          name: String(metadata?.filename ?? filename ?? source?.mimeType ?? mimeType ?? type),
-          base64: value.slice(prefix.length),
-        }
-      : [];
-  });
+  return parts.flatMap(inlineFileOf);
+}
+
+/**
+ * Returns the file whose bytes are in a part of a message, or [] for a text or a link. The bytes can be in `source`, in
+ * the older field `data`, or in a data URL.
+ * @param {any} part
+ * @returns {Attachment | []}
+ */
+function inlineFileOf(part) {
+  const { source, metadata, data, url, filename, mimeType, type } = part ?? {};
+  const value = source?.value ?? data ?? url;
+  if (typeof value !== "string") return [];
+  const [dataUrlPrefix] = /^data:[^,]*;base64,/.exec(value) ?? [""];
+  const isInline = dataUrlPrefix !== "" || source?.type === "data" || value === data;
+  if (!isInline) return [];
+  return {
+    name: String(metadata?.filename ?? filename ?? source?.mimeType ?? mimeType ?? type),
+    base64: value.slice(dataUrlPrefix.length),
+  };
 }
 
 /**

@@ -17,7 +17,8 @@ import {
   retriesLevel,
 } from "../cluster/levels.js";
 import { list } from "../cluster/paginated-lists.js";
-import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
+import { Nodes } from "../cluster/nodes.js";
+import { readRun, runPath, threadPath } from "../cluster/api-paths.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
 import { fallback } from "../errors.js";
@@ -30,7 +31,7 @@ import {
   timeoutOf,
   optionError,
 } from "../options/value-checks.js";
-import { checkOptions, rejectMistakes } from "../options/option-names.js";
+import { checkOptions, rejectMistakes } from "../options/option-checks.js";
 import { warnOfJsonLoss } from "../value-codec.js";
 import { agentOf } from "./typed-agent.js";
 import { ask } from "./ask.js";

@@ -1,5 +1,5 @@
 // Implements `result`, which waits for the end of a run with long polls.
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
 /** @import { Client, RunInfo } from "../types.js" */

@@ -1,7 +1,7 @@
 // Implements `defineAgent`. At run time, a declared agent is only a name. The types of its input and result exist only
 // for the compiler, in index.d.ts.
 import { checkName } from "../options/value-checks.js";
-import { warnOfOptions } from "../options/option-names.js";
+import { warnOfOptions } from "../options/option-checks.js";
 /** @import { Agent, AgentOrName } from "../types.js" */
 
 /** Marks a declared agent. A process can have several copies of this package, so `instanceof` would not work. */

@@ -4,19 +4,26 @@
 // 1. With few requests in progress, each append is a single request.
 // 2. Otherwise appends wait, and go together in a shared request (POST /v1/append), one on each line.
 // 3. With many appends a second, a client in Node.js keeps one such request open as a stream (append-stream.js).
-import { RunlogError } from "../errors.js";
 import { AppendStream } from "./append-stream.js";
-import { lineGroups } from "./line-reader.js";
-import { isTransient, runPath } from "./nodes.js";
+import { runPath } from "./api-paths.js";
 import { AppendPacer } from "./append-pacing.js";
 import { lookUpAppend } from "./rejections.js";
+import { postAppends, isRejection, batchLength } from "./shared-append-request.js";
+/** @import { WaitingAppend } from "./shared-append-request.js" */
 
 /**
  * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }}
  *   AppendHead the run of an append, and its producer number, with which a node recognizes a duplicate
  * @typedef {{ tail: number, cancelRequested?: boolean }} Appended
- * @typedef {{ fields: string, signal: AbortSignal, settle: (result?: Appended) => void }} WaitingAppend an append that
- *   waits for a shared request. `fields` is its JSON without braces. `settle` gets no result if it is not confirmed
+ */
+
+/**
+ * @typedef {Object} AppendInit
+ * @property {AbortSignal} signal
+ * @property {number} patienceMs the timeout of all attempts together
+ * @property {() => number} [extraMs] extends that timeout
+ * @property {(tail: number) => void} [onFence] is called if a proxy has rejected the append, and a small placeholder
+ *   event (a fence) was stored with its producer number instead. See rejections.js
  */
 
 /** While this many requests are in progress, further appends wait for a shared request. */
@@ -25,11 +32,6 @@ const maxRequests = 2;
 export const slowMs = 25;
 /** An append with more characters is always a request of its own. */
 const largeChars = 16_000;
-/** Limits of a shared request. A node reads 256 KiB at once, and a character has up to three bytes. */
-const maxLines = 500;
-const maxChars = 80_000;
-/** What a line needs beside the fields of its append: the braces, the id and the line break. */
-const lineOverheadChars = 12;
 /** For how long each append is a request of its own after a shared request has failed, or was rejected. */
 const afterFailureMs = 1000;
 const afterRejectionMs = 60_000;
@@ -70,50 +72,57 @@ export class AppendBatcher {
    * and each run has its own signal.
    * @param {AppendHead} head
    * @param {string} events a JSON array without line breaks
-   * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number, onFence?: (tail: number) => void }} init
-   *   `onFence` is called if a proxy has rejected the append, and a small placeholder event (a fence) was stored with
-   *   its producer number instead. See rejections.js
+   * @param {AppendInit} init
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
-    // `isUnknown` says that a shared request may have stored the append already.
-    const sendAlone = async (isUnknown = false) => {
-      const began = performance.now();
-      const post = (/** @type {import("./nodes.js").Init} */ request) =>
-        this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
-      const headers = headersOf(head);
-      const result = await post({
-        body: events,
-        headers,
-        isUnknown,
-        // If a proxy rejects the request, this asks a node whether an earlier attempt was stored.
-        lookUp: lookUpAppend(post, headers, init.onFence),
-      });
-      // A new stream must not be much slower than this. See append-stream.js.
-      this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
-      return result;
-    };
-
-    // Send a single request if the append is large, if sharing has just failed, or if the client is not busy.
-    if (events.length > largeChars || performance.now() < this.#noSharingUntil) return sendAlone();
+    const mayShare = events.length <= largeChars && performance.now() >= this.#noSharingUntil;
+    if (!mayShare) return this.#sendAlone(head, events, init);
     const stream = this.#usableStream();
-    if (!stream && this.#requests < maxRequests) return this.#trackRequest(sendAlone());
+    if (!stream && this.#requests < maxRequests) return this.#trackRequest(this.#sendAlone(head, events, init));
 
-    // Otherwise use the stream, or wait for the next shared request.
-    const { signal } = init;
-    // The fields of the append's line, without the braces.
+    init.signal.throwIfAborted();
+    const confirmation = await this.#sendShared(head, events, init.signal, stream);
+    if (confirmation) return confirmation;
+    init.signal.throwIfAborted();
+    return this.#sendAlone(head, events, init, true);
+  }
+
+  /**
+   * Sends an append as a request of its own, with retries.
+   * @param {AppendHead} head
+   * @param {string} events
+   * @param {AppendInit} init
+   * @param {boolean} [isUnknown] a shared request may have stored the append already
+   * @returns {Promise<Appended>}
+   */
+  async #sendAlone(head, events, init, isUnknown = false) {
+    const began = performance.now();
+    const post = (/** @type {import("./nodes.js").Init} */ request) =>
+      this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
+    const headers = headersOf(head);
+    const result = await post({ body: events, headers, isUnknown, lookUp: lookUpAppend(post, headers, init.onFence) });
+    // A new stream must not be much slower than this. See append-stream.js.
+    this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
+    return result;
+  }
+
+  /**
+   * Gives an append to the stream, or else to the next shared request. It resolves with undefined if that does not
+   * confirm the append, or if the signal aborts.
+   * @param {AppendHead} head
+   * @param {string} events
+   * @param {AbortSignal} signal
+   * @param {AppendStream | undefined} stream
+   * @returns {Promise<Appended | undefined>}
+   */
+  #sendShared(head, events, signal, stream) {
     const fields = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
-    signal.throwIfAborted();
-    /** @type {Appended | undefined} */
-    const shared = await new Promise((settle) => {
+    return new Promise((settle) => {
       settleAtAbort(signal, settle);
       if (stream) stream.send(fields, settle);
       else this.#waiting.push({ fields, signal, settle });
     });
-    // Without a result, the shared request or the stream has not confirmed the append. It is then sent again, alone.
-    if (shared) return shared;
-    signal.throwIfAborted();
-    return sendAlone(true);
   }
 
   /** Returns the stream if it is usable. Without one, it counts the append, and opens a stream if there are many. */
@@ -121,10 +130,14 @@ export class AppendBatcher {
     if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
     const now = performance.now();
     if (now > this.#recentAppends.since + 1000) this.#recentAppends = { count: 0, since: now };
-    // A stream has failed, and the pause after it is not over.
-    if (now < this.#recentAppends.since) return undefined;
+    const pausesAfterFailure = now < this.#recentAppends.since;
+    if (pausesAfterFailure) return undefined;
     this.#recentAppends.count++;
-    if (this.#recentAppends.count < busyAppends || !this.#nodes.canUpload) return undefined;
+    if (this.#recentAppends.count >= busyAppends && this.#nodes.canUpload) this.#openStream();
+    return undefined;
+  }
+
+  #openStream() {
     this.#stream = new AppendStream(this.#nodes, () => this.#singleMs);
     void this.#stream.ended.then((pauseMs) => {
       this.#stream = undefined;
@@ -163,45 +176,18 @@ export class AppendBatcher {
   }
 
   /**
-   * Sends a shared request, and settles each append as soon as its response arrives. It does not reject.
+   * Sends a shared request, and settles all its appends. It does not reject.
    * @param {WaitingAppend[]} appends
    */
   async #sendTogether(appends) {
-    const body = appends.map(({ fields }, id) => `{"id":${id},${fields}}\n`).join("");
     try {
-      // `once`: no retries here, because each append is retried alone. `polls`: the request is aborted when another
-      // request finds that its node does not respond.
-      await this.#nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
-        for await (const lines of response.body ? lineGroups(response.body) : []) {
-          for (const line of lines) {
-            const result = JSON.parse(line || "{}"); // an empty line is a heartbeat
-            // A line without `tail` is an error, so its append stays unconfirmed.
-            appends[result.id]?.settle(result.tail === undefined ? undefined : result);
-          }
-        }
-      });
+      await postAppends(this.#nodes, appends);
     } catch (error) {
-      // For example, an old node rejects the route.
-      const rejected =
-        error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error);
-      this.#noSharingUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
+      this.#noSharingUntil = performance.now() + (isRejection(error) ? afterRejectionMs : afterFailureMs);
     }
     // All appends without a response line stay unconfirmed. For the others, a second `settle` does nothing.
     for (const { settle } of appends) settle();
   }
-}
-
-/**
- * Returns how many of the first appends fit into one shared request. That is at least one.
- * @param {WaitingAppend[]} appends
- */
-function batchLength(appends) {
-  let chars = 0;
-  for (const [index, { fields }] of appends.entries()) {
-    chars += fields.length + lineOverheadChars;
-    if (chars > maxChars || index === maxLines) return Math.max(index, 1);
-  }
-  return appends.length;
 }
 
 /**

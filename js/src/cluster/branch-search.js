@@ -2,7 +2,7 @@
 // branch. All ids are those of the cluster.
 import { fallback } from "../errors.js";
 import { readBranch } from "./history.js";
-import { threadPath } from "./nodes.js";
+import { threadPath } from "./api-paths.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 
 /**

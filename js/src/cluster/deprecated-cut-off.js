@@ -6,7 +6,7 @@ import { decisionsIn } from "../conversation/interrupt-options.js";
 import { isStepRecord } from "../events.js";
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object-cache.js";
-import { runPath, threadPath } from "./nodes.js";
+import { runPath, threadPath } from "./api-paths.js";
 /** @import { Branch, Init, Json, Nodes, RunInfo } from "../types.js" */
 
 /**

@@ -3,7 +3,7 @@
 import { findCall } from "../conversation/call-ids.js";
 import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
-import { runPath } from "./nodes.js";
+import { runPath } from "./api-paths.js";
 /** @import { History, Init, Json, Nodes } from "../types.js" */
 /** @import { InterruptEntry } from "../conversation/interrupt-options.js" */
 

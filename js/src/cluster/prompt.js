@@ -1,9 +1,11 @@
 // Reads the prompt of a run: the conversation up to its user message, which a node converts for the API of a provider.
 import { RunlogError, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
+import { addAttachmentsFrom } from "./attachment-reuse.js";
 import { conversationCacheOf } from "./conversation-cache.js";
-import { firstRunOf } from "./history.js";
-import { isTransient, threadPath } from "./nodes.js";
+import { firstRunOf } from "./run-history.js";
+import { isTransient } from "./request-failures.js";
+import { threadPath } from "./api-paths.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */
 
 /**
@@ -47,9 +49,10 @@ export async function readPrompt(nodes, heldRun, query, conversation) {
     return oldNodes < maxOldNodes;
   };
   try {
-    return await conversationCacheOf(nodes)
-      .of(heldRun.threadId)
-      .read(path, { signal: heldRun.signal, patienceMs: Infinity, repeat }, "prompt", conversation);
+    const cache = conversationCacheOf(nodes).of(heldRun.threadId);
+    const supplyAttachments = (/** @type {unknown} */ response) => addAttachmentsFrom(cache, conversation, response);
+    const init = { signal: heldRun.signal, patienceMs: Infinity, repeat };
+    return await cache.read(path, init, "prompt", conversation && supplyAttachments);
   } catch (error) {
     if (hasCode(error, "not_found"))
       throw new RunlogError("upgrade_pending", "the nodes are too old for historyFor. Upgrade all nodes", {

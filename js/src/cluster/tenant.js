@@ -1,6 +1,6 @@
 // Adds the prefix of a client's tenant to the ids that it sends, and removes it from those that it receives.
 import { grantsOf } from "./access.js";
-import { isTaken } from "./history.js";
+import { isTaken } from "../events.js";
 /** @import { Grant, Nodes } from "../types.js" */
 
 /** The fields that contain the id of a run, a thread or a schedule. */

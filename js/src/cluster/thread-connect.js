@@ -3,7 +3,7 @@
 import { conversationCacheOf } from "./conversation-cache.js";
 import { checkEventStream } from "./proxy-responses.js";
 import { readBranch, readThread } from "./history.js";
-import { runPath, threadPath } from "./nodes.js";
+import { runPath, threadPath } from "./api-paths.js";
 /** @import { Init, Json, Nodes } from "../types.js" */
 
 /**

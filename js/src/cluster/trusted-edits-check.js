@@ -1,7 +1,7 @@
 // The decision on an interrupt can edit the arguments of a tool call. This module checks whether such edits come from
 // somebody who may choose those arguments.
-import { firstRunOf } from "./history.js";
-import { readRun, runPath } from "./nodes.js";
+import { firstRunOf } from "./run-history.js";
+import { readRun, runPath } from "./api-paths.js";
 /** @import { HeldRun, Nodes } from "../types.js" */
 
 /**

@@ -1,7 +1,7 @@
 // Reads the step records of the earlier runs of a branch. They have what the conversation does not show, such as the
 // errors of model calls.
-import { branchRuns } from "../cluster/history.js";
-import { runPath } from "../cluster/nodes.js";
+import { branchRuns } from "../cluster/run-history.js";
+import { runPath } from "../cluster/api-paths.js";
 import { mayNotReadStepsWarning } from "../cluster/prompt.js";
 import { hasCode } from "../errors.js";
 import { Cache } from "../platform/cache.js";

@@ -4,11 +4,11 @@
 // `steps` (steps/execution.js) executes the steps of the run. `steps.used` says whether the agent has used any, and
 // `steps.forbid()` rejects all further ones. `steps.halted` aborts when no step may begin, for example after a cancel.
 // `heldRun.served` says that the run comes from a claim of `serve`, so that the cluster can give it to another host.
-import { readRun } from "../cluster/nodes.js";
+import { readRun } from "../cluster/api-paths.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
-import { isRefusedEvent, tooManyCutOffsError } from "../lease/held-run.js";
+import { isRefusedEvent, tooManyCutOffsError } from "../lease/held-run-errors.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
 import { pause, unlessAborted } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";

@@ -2,10 +2,10 @@
 // records as their next host would, but writes nothing.
 import { AppendBatcher } from "../cluster/append-batching.js";
 import { filterQuery } from "../cluster/run-filter.js";
-import { readInput, readMessages } from "../cluster/history.js";
+import { readInput, readMessages } from "../cluster/run-history.js";
 import { lifetimesLevel } from "../cluster/levels.js";
 import { rowsOf } from "../cluster/paginated-lists.js";
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { Clock } from "../lease/clock.js";
 import { HeldRun } from "../lease/held-run.js";

@@ -1,6 +1,6 @@
 // Computes `input` and `firstInput` of an agent's context. They differ if the run resumes an interrupt. Then its input
 // has the decision, and the first input is that of the run that began the work.
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, fallback } from "../errors.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */
 

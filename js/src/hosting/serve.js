@@ -4,11 +4,11 @@
 // one of `concurrency` slots. While slots are free, the host claims runs for them. While all are taken, it sends
 // heartbeats, which are claims for zero runs. The loop ends with `stop`, with the caller's signal, or when the host has
 // had no run for `idleMs`.
-import { readInput, readMessages } from "../cluster/history.js";
-import { readRun } from "../cluster/nodes.js";
+import { readInput, readMessages } from "../cluster/run-history.js";
+import { readRun } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
-import { givenUpError } from "../lease/held-run.js";
-import { dropHeldRun } from "../lease/leases.js";
+import { givenUpError } from "../lease/held-run-errors.js";
+import { dropHeldRun } from "../lease/held-run-registry.js";
 import { ConcurrencySlots } from "../lease/concurrency-slots.js";
 import { pause, turn } from "../platform/timers.js";
 import { onAbort, sharedSignal } from "../platform/abort-signals.js";

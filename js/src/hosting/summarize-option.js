@@ -1,6 +1,6 @@
 // The option `summarize` of `serve`, with which an agent gets a summary instead of the older messages of a long chat.
 import { checkCount, optionError } from "../options/value-checks.js";
-import { checkOptions } from "../options/option-names.js";
+import { checkOptions } from "../options/option-checks.js";
 import { isSource } from "../event-sources/source-iteration.js";
 import { stepsSymbol } from "../steps/scope.js";
 /** @import { Json, Summarize } from "../types.js" */

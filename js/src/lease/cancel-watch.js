@@ -1,6 +1,6 @@
 // A host learns of a cancel from the responses to its appends and renewals. An agent that writes nothing would get it
 // late. So the host also keeps one long poll open for the cancels of all its runs.
-import { cancelledError, isRetryable } from "./held-run.js";
+import { cancelledError, isRetryable } from "./held-run-errors.js";
 /** @import { HeldRun, Nodes, Timer } from "../types.js" */
 
 /** The poll begins when a run has lasted this long. So a shorter run costs no request. */

@@ -2,7 +2,7 @@
 // key. A retry with that key ends the claim's wait and returns the same runs, so none is lost with a response.
 import { explainClaimError } from "../cluster/access.js";
 import { claimsLevel, lifetimesLevel } from "../cluster/levels.js";
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { Clock } from "./clock.js";
@@ -49,8 +49,8 @@ export class Claims {
   #nodes;
   #level;
   #claimFields;
-  #isOwn;
-  #aboveChars;
+  #worksUnder;
+  #summarizeAboveChars;
   /** Identifies this call of `serve`. The cluster does not offer it a run again that it has given back. */
   #instance = crypto.randomUUID();
   /** The most runs that the next claim requests. */
@@ -68,12 +68,12 @@ export class Claims {
    * @param {Nodes} nodes
    * @param {Level} level
    * @param {Wanted} wanted
-   * @param {(lease: Lease) => boolean} isOwn whether this host still works under a lease
+   * @param {(lease: Lease) => boolean} worksUnder whether this host still works under a lease
    * @param {number} [aboveChars] of the option `summarize`
    */
-  constructor(nodes, level, wanted, isOwn, aboveChars) {
-    this.#isOwn = isOwn;
-    this.#aboveChars = aboveChars;
+  constructor(nodes, level, wanted, worksUnder, aboveChars) {
+    this.#worksUnder = worksUnder;
+    this.#summarizeAboveChars = aboveChars;
     this.#nodes = nodes;
     this.#level = level;
     this.#claimFields = wanted;
@@ -85,14 +85,16 @@ export class Claims {
    * @param {AbortSignal} signal
    */
   async waitUntilSupported(signal) {
-    for (let warned = false; !signal.aborted; warned = true) {
+    let hasWarned = false;
+    while (!signal.aborted) {
       try {
-        if (this.#aboveChars) await this.#level.need(lifetimesLevel, "summarize", signal, Infinity);
+        if (this.#summarizeAboveChars) await this.#level.need(lifetimesLevel, "summarize", signal, Infinity);
         return await this.#level.need(claimsLevel, "serve", signal, Infinity);
       } catch (error) {
         if (signal.aborted) return;
-        if (this.#aboveChars || !hasCode(error, "upgrade_pending")) throw error;
-        if (!warned) console.warn(`runlog: ${error.message}. Until then, this process serves no runs.`);
+        if (this.#summarizeAboveChars || !hasCode(error, "upgrade_pending")) throw error;
+        if (!hasWarned) console.warn(`runlog: ${error.message}. Until then, this process serves no runs.`);
+        hasWarned = true;
       }
     }
   }
@@ -111,7 +113,7 @@ export class Claims {
       // The node can hold the request for `waitMs`, so the timeout of one attempt must be longer.
       const attemptMs = Math.max(waitMs, 5000) + 2000;
       const claim = this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs, polls: true });
-      const runs = await this.#unlessHurried(key, max, claim);
+      const runs = await this.#awaitOrHurry(key, max, claim);
       this.portion = Math.min(Math.max(minPortion, Math.floor(runs.length * portionGrowth)), maxRuns);
       return runs;
     } catch (error) {
@@ -152,7 +154,7 @@ export class Claims {
    * @param {number} max
    * @param {Promise<Claimed[]>} claim
    */
-  async #unlessHurried(key, max, claim) {
+  async #awaitOrHurry(key, max, claim) {
     const responded = new AbortController();
     /** @type {Claimed[]} */
     const runs = [];
@@ -199,25 +201,28 @@ export class Claims {
    */
   async #send(key, max, waitMs, init, confirmed = nothingConfirmed) {
     const sentAt = performance.now();
-    const summaryQuery = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
-    const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${summaryQuery}`;
-    const response = await this.#nodes.json(path, {
+    const response = await this.#nodes.json(this.#pathOf(confirmed), {
       ...init,
       method: "POST",
       headers: { "Idempotency-Key": key },
       json: { ...this.#claimFields, max, waitMs },
     });
-    const { runs, expired, confirmation, waitedMs = 0, stayMs, ...reading } = response;
+    const { runs, expired, confirmation, waitedMs = 0, stayMs, ...clockReading } = response;
     if (confirmation) {
-      const ownLeases = expired.filter(this.#isOwn);
+      const ownLeases = expired.filter(this.#worksUnder);
       if (!(await this.#renew(ownLeases, init.signal))) return [];
       return this.#send(key, max, 0, init, ownLeases.length > 0 ? nothingConfirmed : confirmation);
     }
-    // The remaining fields are a reading of the cluster's clock. The round trip excludes the time that the claim
-    // waited.
-    const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
+    const roundTripMs = performance.now() - sentAt - waitedMs;
+    const clock = new Clock(clockReading, roundTripMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a retry gets the leases of an earlier request
     return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));
+  }
+
+  /** @param {string} confirmed */
+  #pathOf(confirmed) {
+    const summaryQuery = this.#summarizeAboveChars ? `&summarized=true&aboveChars=${this.#summarizeAboveChars}` : "";
+    return `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${summaryQuery}`;
   }
 
   /**

@@ -1,14 +1,13 @@
-// A held run is a run whose lease this process has. All writes of a host go through it, and its signal tells the agent
-// when to stop. Other copies of this package use these objects, so their properties keep their names.
-import { headersOf } from "../cluster/append-batching.js";
-import { blockedMs, isTransient, readRun, runPath } from "../cluster/nodes.js";
-import { CallInDoubt } from "../cluster/rejections.js";
+// A held run is a run whose lease this process has. It is the host's handle on the run: its signal tells the agent when
+// to stop, and all writes and the release go through it. Other copies of this package use these objects, so their
+// properties keep their names.
+import { readRun, runPath } from "../cluster/api-paths.js";
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
 import { sharedController } from "../platform/abort-signals.js";
-import { Alignment } from "../event-sources/alignment.js";
 import { Clock } from "./clock.js";
-import { splitIntoBatches } from "./append-size-limits.js";
+import { isRetryable, isRefusedEvent } from "./held-run-errors.js";
+import { RunWriter } from "./run-writer.js";
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
@@ -27,8 +26,6 @@ import { splitIntoBatches } from "./append-size-limits.js";
  *   message or children. The first of these makes it ready
  */
 
-/** Each epoch has one writer, so all hosts can use the same producer name. */
-const producer = "runlog-js";
 /** The time between two polls of a cancelled run that waits for the functions of its steps. */
 const cancelPollMs = 500;
 /** How long the end of a run waits for the functions of its steps. A cancel has the same default. */
@@ -36,10 +33,10 @@ const endWithinMs = 10_000;
 /** The timeout of the requests that follow the end of the work, such as the release. */
 const lastRequestMs = 5000;
 
-/** A run whose lease this process has. It appends events in order and exactly once, even if responses get lost. */
+/** A run whose lease this process has. */
 export class HeldRun {
   #nodes;
-  #appends;
+  #writer;
   #stop = sharedController();
   /** Aborts the requests that follow the end of the work. */
   #abandon = sharedController();
@@ -47,22 +44,8 @@ export class HeldRun {
   #mayEnd = new AbortController();
   /** Whether the run still needs its lease after its work has stopped, because functions of steps still run. */
   awaitsFunctions = false;
-  /**
-   * Settles after the last queued write. The writes of a run follow one another.
-   * @type {Promise<unknown>}
-   */
-  #lastWrite = Promise.resolve();
-  /** The number of writes that wait or are in progress. */
-  #pendingWrites = 0;
-  /** The producer number of the next append. */
-  #sequence = 0;
   /** When the newest request was sent whose response has confirmed the lease. */
   #confirmedAt;
-  /**
-   * Set during a replay of events, while they are compared with the log.
-   * @type {Alignment | undefined}
-   */
-  #alignment;
   /**
    * The append of the events of `onRelease`, which happens only once.
    * @type {Promise<unknown> | undefined}
@@ -130,8 +113,8 @@ export class HeldRun {
    */
   constructor(nodes, appends, run) {
     this.#nodes = nodes;
-    this.#appends = appends;
-    /** The queue in which the text appends of all runs wait for their turn. See append-queue.js. */
+    this.#writer = new RunWriter(this, nodes, appends, () => this.#confirmedAt);
+    /** The queue in which the text appends of all runs wait for their turn. See append-pacing.js. */
     this.pace = appends.pace;
     this.#confirmedAt = run.askedAt;
     this.runId = run.runId;
@@ -179,7 +162,7 @@ export class HeldRun {
 
   /** Whether an append is in progress. */
   get writes() {
-    return this.#pendingWrites > 0;
+    return this.#writer.isWriting;
   }
 
   /** Whether a response has confirmed the lease so recently that no other host can be expected to have the run. */
@@ -194,7 +177,7 @@ export class HeldRun {
 
   /** Whether the next events are compared with those of an earlier host. */
   get replays() {
-    return this.#alignment !== undefined;
+    return this.#writer.isReplaying;
   }
 
   /**
@@ -216,8 +199,7 @@ export class HeldRun {
   async awaitFunctions(returned) {
     const { signal } = this.#mayEnd;
     const end = () => this.#mayEnd.abort();
-    // `cancelWaits` is the cluster's statement that the end of this run would let other work begin.
-    const waits = () =>
+    const endWouldStartWork = () =>
       readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
         (run) => run.cancelWaits,
         () => false,
@@ -225,7 +207,7 @@ export class HeldRun {
     returned.then(end, end);
     this.awaitsFunctions = true;
     await this.#appendReleaseEvents(); // the cluster may end the run before this host does
-    while (!signal.aborted && (await waits())) await pause(cancelPollMs, signal);
+    while (!signal.aborted && (await endWouldStartWork())) await pause(cancelPollMs, signal);
   }
 
   /**
@@ -251,7 +233,7 @@ export class HeldRun {
 
   /** Starts a replay: the next events repeat the run from its first event on, and are compared with the log. */
   replay() {
-    if (this.tail > 0) this.#alignment = new Alignment((from) => this.#read(from), this);
+    this.#writer.beginReplay();
   }
 
   /**
@@ -261,7 +243,7 @@ export class HeldRun {
    * @returns {Promise<{ tail: number, exact: boolean }>}
    */
   append(events) {
-    return this.#inOrder(() => this.#append(events));
+    return this.#writer.append(events);
   }
 
   /**
@@ -269,15 +251,12 @@ export class HeldRun {
    * @param {string[]} events
    */
   appendWhole(events) {
-    return this.#inOrder(() => this.#send(events));
+    return this.#writer.appendWhole(events);
   }
 
   /** Ends a replay, if there is one. It resolves when all events are in the log. */
   flush() {
-    return this.#inOrder(async () => {
-      this.#alignment?.end();
-      await this.#write(this.#alignment?.missing() ?? []);
-    });
+    return this.#writer.flush();
   }
 
   /**
@@ -350,164 +329,13 @@ export class HeldRun {
   }
 
   /**
-   * Stores events after the work has stopped. It uses another producer, because the outcome of the last append may be
-   * unknown. That producer has only one number, so this can be called only once.
+   * Stores events after the work has stopped. It can be called only once.
    * @param {string[]} events
    */
-  async appendLast(events) {
-    if (events.length === 0) return;
-    const { runId, epoch } = this;
-    const headers = headersOf({
-      runId,
-      runEpoch: epoch,
-      producerId: `${producer}-release`,
-      producerEpoch: epoch,
-      producerSeq: 0,
-    });
-    await this.#nodes.json(runPath(runId, "/events"), {
-      method: "POST",
-      headers,
-      body: `[${events.join(",")}]`,
-      ...this.lastRequest,
-    });
-  }
-
-  /**
-   * Runs a write after all earlier ones have settled.
-   * @template T
-   * @param {() => Promise<T>} work
-   * @returns {Promise<T>}
-   */
-  #inOrder(work) {
-    this.#pendingWrites++;
-    const done = this.#lastWrite.then(work);
-    const over = () => {
-      this.#pendingWrites--;
-    };
-    this.#lastWrite = done.then(over, over);
-    return done;
-  }
-
-  /** @param {string[]} events */
-  async #append(events) {
-    const alignment = this.#alignment;
-    if (!alignment) {
-      await this.#write(events);
-      return { tail: this.tail, exact: true };
-    }
-    // During a replay, the alignment compares each event with the log. Only what the log lacks (`missing`) is written.
-    const before = this.tail;
-    try {
-      for (const event of events) {
-        this.signal.throwIfAborted();
-        await alignment.take(event);
-      }
-    } catch (error) {
-      if (error instanceof RunlogError) this.stop(error);
-      throw error;
-    }
-    await this.#write(alignment.missing());
-    if (alignment.done) this.#alignment = undefined;
-    // If nothing was written, report how far the replay has come in the log.
-    return { tail: this.tail > before ? this.tail : alignment.covered, exact: false };
-  }
-
-  /**
-   * Returns events of the log from an offset on.
-   * @param {number} from
-   * @returns {Promise<any[]>}
-   */
-  async #read(from) {
-    const init = { signal: this.signal, patienceMs: this.served ? Infinity : undefined, urgent: true };
-    const { events } = await this.#nodes.json(runPath(this.runId, `/events?from=${from}&minOffset=${from + 1}`), init);
-    return events.map((/** @type {{ event: any }} */ { event }) => event);
-  }
-
-  /**
-   * Appends events in batches. If one event is invalid, the events before it are still stored.
-   * @param {string[]} events
-   */
-  async #write(events) {
-    for (const batch of splitIntoBatches(events)) {
-      try {
-        await this.#send(batch);
-      } catch (error) {
-        // `index` is the position of the invalid event in the batch.
-        const index = hasCode(error, "invalid_event") ? error.problem?.index : 0;
-        if (index > 0) await this.#send(batch.slice(0, index)); // a batch is rejected as a whole
-        throw error;
-      }
-    }
-  }
-
-  /**
-   * Sends one append.
-   * @param {string[]} batch
-   */
-  async #send(batch) {
-    if (this.over) throw new RunlogError("released", `this process has given up run ${this.runId}`);
-    const { runId, epoch, signal } = this;
-    const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
-    // An outage does not count for the lease, so only the cluster knows whether the run is over. A claimed run
-    // therefore retries forever. A run of `record` has a timeout, because its caller waits.
-    const patienceMs = this.served ? Infinity : this.leaseMs + this.takeoverMs + 10_000;
-    const sentAt = performance.now();
-    // While renewals succeed, the append is retried long enough to tell whether a firewall blocks it. Another host
-    // would only repeat the step.
-    const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);
-    const advance = (/** @type {number} */ tail) => {
-      this.#sequence++;
-      this.tail = tail;
-    };
-    try {
-      const response = await this.#appends.send(head, `[${batch.join(",")}]`, {
-        signal,
-        patienceMs,
-        extraMs,
-        // If a proxy rejects the append, a small placeholder event (a fence) can be stored with its number instead.
-        onFence: advance,
-      });
-      if (response.cancelRequested) this.stop(cancelledError(runId));
-      this.confirm(sentAt);
-      advance(response.tail);
-    } catch (error) {
-      if (error instanceof RunlogError && !isRefusedEvent(error)) this.stop(error);
-      throw error;
-    }
+  appendLast(events) {
+    return this.#writer.appendLast(events);
   }
 }
-
-/**
- * Reports whether a host retries a request after this error.
- * @param {RunlogError} failure
- */
-export const isRetryable = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
-
-/**
- * Reports whether an event was rejected because of its content. The run itself can continue.
- * @param {unknown} error
- * @returns {error is RunlogError}
- */
-export const isRefusedEvent = (error) =>
-  !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
-
-/** @param {string} runId */
-export const cancelledError = (runId) =>
-  new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
-
-/** @param {unknown} cause the reason of the caller's signal */
-export const givenUpError = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
-
-/**
- * Returns the error of a run that several serverless invocations in a row have cut off.
- * @param {string} what
- * @param {number} times
- */
-export const tooManyCutOffsError = (what, times) =>
-  new RunlogError(
-    "too_many_takeovers",
-    `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`,
-  );
 
 /** A cluster that forgets ids adds a multiple of this to the epochs of new runs. */
 export const epochsPerCycle = 1e9;

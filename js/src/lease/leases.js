@@ -1,21 +1,16 @@
-// Acquires the leases of runs for a client, and keeps track of all runs that this process holds.
-import { runPath } from "../cluster/nodes.js";
+// A process may write to a run only while it has the run's lease. This file acquires leases for a client, and hands
+// them to a renewer. If somebody else holds the run, it waits. Another client of the same process can pass a run on
+// directly.
+import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause, settlesWithin } from "../platform/timers.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
-import { Clock } from "./clock.js";
-import { HeldRun } from "./held-run.js";
 import { LeaseRenewer, needsLease } from "./renewal.js";
+import { processHeldRuns, findHeldRun, dropHeldRun, dropIfOrphan, keeperOf } from "./held-run-registry.js";
+import { heldRunOfClaim, requestLease } from "./held-run-creation.js";
+/** @import { HeldRun } from "./held-run.js" */
 /** @import { Nodes, RecordOptions } from "../types.js" */
-
-const processWide = /** @type {any} */ (globalThis);
-
-/**
- * All runs that this process holds. A process may contain several clients, and a bundler can even create several copies
- * of this package. They must know of each other, or one of them waits forever for a run that another one holds.
- * @type {Set<HeldRun>}
- */
-const processHeldRuns = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
+/** @import { Host } from "./held-run-creation.js" */
 
 /**
  * @typedef {RecordOptions & { retries?: boolean }} Wanted the run to acquire. `retries`: the caller can continue a
@@ -121,43 +116,13 @@ export class Leases {
    * @param {LeaseRenewer} renewer
    */
   adopt(run, slot, renewer) {
-    const { runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt } = run;
-    const { holder } = this;
-    const { leaseMs } = this.#defaults;
-    const older = findHeldRun(runId, holder);
+    const { runId } = run;
+    const older = findHeldRun(runId, this.holder);
     if (older) {
       older.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
       dropHeldRun(older);
     }
-
-    // `blank`: neither this run nor a run that it continues has step records, so the host need not read any.
-    const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
-    const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
-    const claim = {
-      seat: slot,
-      blank,
-      limited: Boolean(run.limit),
-      callerRunId: run.callerRunId,
-      clock: run.clock,
-      instance: run.instance,
-      stayMs: run.stayMs,
-    };
-    const facts = {
-      runId,
-      threadId,
-      holder,
-      epoch,
-      tail,
-      leaseMs,
-      takeoverMs,
-      askedAt,
-      retryOf,
-      firstRunId,
-      createdBy,
-      scheduledAt,
-      claim,
-    };
-    return this.#adoptLease(new HeldRun(this.#nodes, renewer.appends, facts), "written", renewer);
+    return this.#adoptLease(heldRunOfClaim(this.#hostWith(renewer), run, slot), "written", renewer);
   }
 
   /**
@@ -178,16 +143,16 @@ export class Leases {
     const { runId } = wanted;
     const renewer = this.upkeep();
     // Without an id, the cluster creates a new run, so nobody else can hold it.
-    if (runId === undefined) return this.#adoptLease(await this.#create(wanted, renewer), use, renewer);
+    if (runId === undefined) return this.#adoptLease(await requestLease(this.#hostWith(renewer), wanted), use, renewer);
     for (;;) {
-      const other = this.#acquiring.get(runId);
-      if (!other || Date.now() >= other.until) break;
-      await settlesWithin(other.over, other.until - Date.now());
+      const earlier = this.#acquiring.get(runId);
+      if (!earlier || Date.now() >= earlier.until) break;
+      await settlesWithin(earlier.over, earlier.until - Date.now());
     }
 
     // No other acquisition of this run is in progress, so begin this one, and let later ones wait for it. A serverless
     // platform can end it silently, so there they wait only for a limited time.
-    const acquisition = this.#acquire({ ...wanted, runId }, use, renewer);
+    const acquisition = this.#acquireById({ ...wanted, runId }, use, renewer);
     const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + maxAcquireMs : Infinity;
     const over = acquisition.catch(() => {}).then(() => this.#acquiring.delete(runId));
     this.#acquiring.set(runId, { over, until });
@@ -200,90 +165,53 @@ export class Leases {
    * @param {Use} use
    * @param {LeaseRenewer} renewer
    */
-  async #acquire(wanted, use, renewer) {
+  async #acquireById(wanted, use, renewer) {
     const until = Date.now() + (wanted.waitMs ?? 0);
     for (;;) {
-      const here = findHeldRun(wanted.runId, this.holder);
-      if (here && isAvailableFor(here, use)) return this.#adoptLease(here, use, renewer);
+      const heldHere = findHeldRun(wanted.runId, this.holder);
+      if (heldHere && isAvailableFor(heldHere, use)) return this.#adoptLease(heldHere, use, renewer);
       try {
         // This process is busy with the run. Handle that like the cluster's `lease_held`, in the `catch` below.
-        if (here) throw heldHereError(here);
-        return this.#adoptLease(await this.#create(wanted, renewer), use, renewer);
+        if (heldHere) throw heldHereError(heldHere);
+        return this.#adoptLease(await requestLease(this.#hostWith(renewer), wanted), use, renewer);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;
         // The holder can be another client of this process.
-        const other = findHeldRun(wanted.runId, error.problem?.holder);
-        if (other && isAvailableFor(other, use)) return this.#adoptLease(other, use, renewer);
+        const heldByOtherClient = findHeldRun(wanted.runId, error.problem?.holder);
+        if (heldByOtherClient && isAvailableFor(heldByOtherClient, use))
+          return this.#adoptLease(heldByOtherClient, use, renewer);
         const left = until - Date.now();
         if (left <= 0) throw error;
-        await this.#wait(wanted.runId, left, other, use, wanted.signal);
+        await this.#waitUntilFree(wanted.runId, left, heldByOtherClient, use, wanted.signal);
       }
     }
   }
 
   /**
-   * Requests the lease from the cluster, which creates the run if it does not exist.
-   * @param {Wanted} wanted
    * @param {LeaseRenewer} renewer
-   * @returns {Promise<HeldRun>}
+   * @returns {Host}
    */
-  async #create(wanted, renewer) {
-    const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
-    const { holder } = this;
-    const leaseMs = wanted.leaseMs ?? this.#defaults.leaseMs;
-    const takeoverMs = wanted.takeoverMs ?? this.#defaults.takeoverMs;
-    const askedAt = performance.now();
-    try {
-      const run = await this.#nodes.json("/v1/runs", {
-        method: "POST",
-        signal,
-        urgent: true,
-        headers: { "Idempotency-Key": crypto.randomUUID() },
-        json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
-      });
-      // A retry has a `firstRunId`. Its creator is the creator of that first run.
-      const { createdBy } = run.firstRunId
-        ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
-        : run;
-      const heldRun = new HeldRun(this.#nodes, renewer.appends, {
-        ...run,
-        createdBy,
-        holder,
-        leaseMs,
-        takeoverMs,
-        askedAt,
-      });
-      // Without a claim, step records do not relate their times to the log. So the clock of each such host includes all
-      // the time by which tests have advanced the cluster's.
-      if (run.skippedMs !== undefined) {
-        heldRun.clock = new Clock({ skippedMs: 0 });
-        heldRun.clock.skipTo(run.skippedMs);
-      }
-      return heldRun;
-    } catch (error) {
-      // The caller has named no thread, and the run exists in one. Request the lease again with that thread, because a
-      // run that is taken over keeps its thread.
-      if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
-      return this.#create({ ...wanted, threadId: error.problem?.run.threadId }, renewer);
-    }
+  #hostWith({ appends }) {
+    const { leaseMs, takeoverMs } = this.#defaults;
+    return { nodes: this.#nodes, appends, holder: this.holder, leaseMs, takeoverMs };
   }
 
   /**
    * Waits until a run may be free, but at most `ms`.
    * @param {string} runId
    * @param {number} ms
-   * @param {HeldRun | undefined} here the run, if this process holds it
+   * @param {HeldRun | undefined} heldHere the run, if this process holds it
    * @param {Use} use
    * @param {AbortSignal | undefined} signal
    */
-  async #wait(runId, ms, here, use, signal) {
+  async #waitUntilFree(runId, ms, heldHere, use, signal) {
     const end = Date.now() + ms;
     while (Date.now() < end) {
       await pause(Math.min(pollMs, end - Date.now()), signal);
       signal?.throwIfAborted();
       // If this process holds the run, check it in memory. Otherwise poll the cluster.
-      if (here) {
-        if (dropIfOrphan(here) || here.over || isAvailableFor(here, use)) return;
+      if (heldHere) {
+        if (dropIfOrphan(heldHere) || heldHere.over || isAvailableFor(heldHere, use)) return;
       } else {
         const run = await this.#nodes.json(runPath(runId), { signal });
         if (run.ended || run.lease?.state !== "held") return;
@@ -309,50 +237,6 @@ export class Leases {
     renewer.watch(heldRun);
     return heldRun;
   }
-}
-
-/**
- * Forgets a run that is over.
- * @param {HeldRun} heldRun
- */
-export function dropHeldRun(heldRun) {
-  heldRun.over = true;
-  processHeldRuns.delete(heldRun);
-  keeperOf(heldRun)?.dropped?.(heldRun);
-}
-
-/**
- * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it did.
- * @param {HeldRun} heldRun
- */
-function dropIfOrphan(heldRun) {
-  if (!keeperOf(heldRun)?.isOrphan?.(heldRun)) return false;
-  heldRun.over = true;
-  return processHeldRuns.delete(heldRun); // its timers and requests are gone
-}
-
-/**
- * Returns the leases of the client that renews a run. They can be from an older copy of this package, and lack methods.
- * @param {HeldRun} heldRun
- */
-const keeperOf = (heldRun) => /** @type {Partial<Leases> | undefined} */ (heldRun.keeper);
-
-/**
- * Returns the run with this id that this process holds.
- * @param {string} runId
- * @param {string} [holder]
- */
-export function findHeldRun(runId, holder) {
-  for (const heldRun of processHeldRuns) {
-    if (
-      heldRun.runId === runId &&
-      !heldRun.over &&
-      (holder === undefined || heldRun.holder === holder) &&
-      !dropIfOrphan(heldRun)
-    )
-      return heldRun;
-  }
-  return undefined;
 }
 
 /** @param {HeldRun} heldRun */

@@ -4,7 +4,7 @@ import { RunlogError } from "../errors.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
 import { warnOnce } from "../warnings.js";
 import { CancelWatch } from "./cancel-watch.js";
-import { cancelledError } from "./held-run.js";
+import { cancelledError } from "./held-run-errors.js";
 import { TestClockWatch } from "./test-clock.js";
 /** @import { HeldRun, Nodes, Timer } from "../types.js" */
 
@@ -133,18 +133,24 @@ export class LeaseRenewer {
         json: { holder: this.#keeper.holder, runs: heldRuns.map(({ runId, epoch }) => ({ runId, epoch })) },
       });
       // The response lists the runs in the order of the request.
-      for (const [i, run] of runs.entries()) {
-        const heldRun = heldRuns[i];
-        // `confirm` records that the lease was valid at that time. Steps then need not wait for their start records.
-        if (run.ok) heldRun.confirm?.(sentAt); // it can be from an older copy of this package
-        if (run.cancelRequested) heldRun.stop(cancelledError(run.runId));
-        // An append in progress (`writes`) may have ended the run. Its response will tell.
-        if (run.code === "run_ended" && heldRun.writes) continue;
-        if (!run.ok)
-          heldRun.stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
-        // Nothing works on an idle run, so no other code would forget it after its stop.
-        if (heldRun.signal.aborted && heldRun.use === "idle") this.#keeper.drop(heldRun);
-      }
+      for (const [i, result] of runs.entries()) this.#applyResult(heldRuns[i], result, sentAt);
     } catch {} // the next renewal follows
+  }
+
+  /**
+   * Acts on what the cluster says about the renewal of one run.
+   * @param {import("./held-run.js").HeldRun} heldRun
+   * @param {{ runId: string, ok: boolean, code: any, cancelRequested?: boolean }} result
+   * @param {number} sentAt the time of the request
+   */
+  #applyResult(heldRun, { runId, ok, code, cancelRequested }, sentAt) {
+    // `confirm` records that the lease was valid at that time. Steps then need not wait for their start records.
+    if (ok) heldRun.confirm?.(sentAt); // it can be from an older copy of this package
+    if (cancelRequested) heldRun.stop(cancelledError(runId));
+    // An append in progress (`writes`) may have ended the run. Its response will tell.
+    if (code === "run_ended" && heldRun.writes) return;
+    if (!ok) heldRun.stop(new RunlogError(code, `this process no longer has run ${runId}: ${code}`));
+    // Nothing works on an idle run, so no other code would forget it after its stop.
+    if (heldRun.signal.aborted && heldRun.use === "idle") this.#keeper.drop(heldRun);
   }
 }

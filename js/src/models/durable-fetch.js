@@ -4,7 +4,7 @@
 // This file decides which requests become steps. model-call.js performs the step. A misuse is reported as an HTTP 400
 // response, because libraries take an exception for a network error, and retry.
 import { flagOf, optionError } from "../options/value-checks.js";
-import { checkOptions } from "../options/option-names.js";
+import { checkOptions } from "../options/option-checks.js";
 import { turn } from "../platform/timers.js";
 import { followsAwait, isBound } from "../runtime/async-context.js";
 import { beforeAgents } from "../runtime/running-agent-registry.js";

@@ -3,9 +3,10 @@
 //
 //   - attachments that the model has rejected before. A placeholder text replaces each
 //   - Anthropic's thinking, if the messages before it are no longer those with which it was signed
-import { filesOf, readAhead } from "../conversation/rejected-attachments.js";
+import { filesOf } from "../conversation/attachment-parts.js";
+import { readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
-import { checkOptions } from "../options/option-names.js";
+import { checkOptions } from "../options/option-checks.js";
 import { digest } from "../platform/digest.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
 import { conversationOf, storeDenials } from "./calls-of-earlier-runs.js";

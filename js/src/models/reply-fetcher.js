@@ -1,7 +1,7 @@
 // The work inside the step of a model call. Each attempt sends the request to the provider, writes the reply into the
 // conversation while it arrives, and returns the value for the step record. A failed attempt throws a ModelError, which
 // the step retries or stores. "The library" is the provider's SDK that has called `fetch`.
-import { markOf } from "../conversation/rejected-attachments.js";
+import { markOf } from "../conversation/attachment-names.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
 import { anthropic } from "./anthropic.js";

@@ -1,6 +1,6 @@
 // Checks the values of options before they are sent. JSON turns NaN and an invalid Date into null, so the cluster would
 // not see these mistakes.
-import { checkOptions } from "./option-names.js";
+import { checkOptions } from "./option-checks.js";
 /** @import { AskOptions, Priority } from "../types.js" */
 
 /**

@@ -5,7 +5,8 @@
 // - *retried runs*: the failed runs that this run retries. Their records are treated as those of an earlier host.
 // - *earlier runs*: runs that resumed the same interrupt, and did not finish. Their effects must not be repeated.
 import { epochsPerCycle } from "../lease/held-run.js";
-import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
+import { isTransient } from "../cluster/request-failures.js";
+import { runPath, threadPath } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
 import { pause } from "../platform/timers.js";

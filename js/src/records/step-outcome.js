@@ -9,7 +9,7 @@
 // `kept()` returns the events of a success, and `withdrawn()` those of a failure. `cost` has the attempt's duration and
 // tokens, and `mark` names the attachments in the prompt of a failed model call.
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
-import { isRefusedEvent } from "../lease/held-run.js";
+import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { stackOf, textOf } from "../steps/errors.js";
 import { decode, encode, typesKey } from "../value-codec.js";

@@ -1,7 +1,7 @@
 // Some mistakes of an agent do harm only after a crash, so its author would not notice them. This file detects two:
 // parallel branches that share a step name, and an interrupt about a tool call that was never made. An error would
 // break programs that work, so the host only warns.
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { warnOnce } from "../warnings.js";
 /** @import { HeldRun, Nodes, Note, Task } from "../types.js" */
 

@@ -6,7 +6,7 @@
 import { callIn, resolutionOf } from "../cluster/interrupt-call-lookup.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits-check.js";
 import { readThread } from "../cluster/history.js";
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { approves, outdatedApproval, denies } from "../conversation/interrupt-options.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { canonicalJson, tryParseJson } from "../json.js";
@@ -214,15 +214,15 @@ function callToExecute(messages, { interrupt, toolCall }, payload, isYes) {
   const hasRun = result && !result.metadata?.denied;
   if (hasRun) return undefined;
 
-      // The payload is not an explicit denial, but this framework does not read it as an approval either.
-      if (!isYes(payload)) {
-        warnOnce(
-          'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
-        );
-        return undefined;
-      }
-      const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
-      const logged = allCalls.filter((candidate) => candidate.id === id).map((match) => match.function);
-      const isClosed = !call || result !== undefined;
+  // The payload is not an explicit denial, but this framework does not read it as an approval either.
+  if (!isYes(payload)) {
+    warnOnce(
+      'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
+    );
+    return undefined;
+  }
+  const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
+  const logged = allCalls.filter((candidate) => candidate.id === id).map((match) => match.function);
+  const isClosed = !call || result !== undefined;
   return { ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed };
 }

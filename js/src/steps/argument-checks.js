@@ -4,7 +4,7 @@
 import { agentOf, isDeclared } from "../client/typed-agent.js";
 import { isObject } from "../json.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, optionError } from "../options/value-checks.js";
-import { checkOptions, listOf, rejectUnknown, warnOfOptions, warnOfUnknown } from "../options/option-names.js";
+import { checkOptions, listOf, rejectUnknown, warnOfOptions, warnOfUnknown } from "../options/option-checks.js";
 import { sharedSignal } from "../platform/abort-signals.js";
 import { plainJson } from "../value-codec.js";
 /** @import { Attempt, Clock, Json, StepOptions, Usage } from "../types.js" */

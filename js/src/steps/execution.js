@@ -7,8 +7,8 @@
 //
 // Other copies of this package use `Steps` and the objects that it leads to. So their public properties keep their
 // names.
-import { readInput } from "../cluster/history.js";
-import { readRun } from "../cluster/nodes.js";
+import { readInput } from "../cluster/run-history.js";
+import { readRun } from "../cluster/api-paths.js";
 import { readPrompt } from "../cluster/prompt.js";
 import { EarlierRecords } from "../conversation/earlier-run-records.js";
 import { decisionsIn } from "../conversation/interrupt-options.js";

@@ -1,7 +1,7 @@
 // *Live events* are written in the background while a step still runs, such as the text deltas of a model's reply. This
 // file merges and splits such deltas, and sends a list of live events so that one bad event does not stop the others.
 import { serializeEvent, splitIntoBatches } from "../lease/append-size-limits.js";
-import { isRefusedEvent } from "../lease/held-run.js";
+import { isRefusedEvent } from "../lease/held-run-errors.js";
 /** @import { HeldRun } from "../types.js" */
 
 /**
@@ -28,27 +28,28 @@ const maxDeltaChars = 100_000;
  * @param {LiveEvent[]} liveEvents
  */
 export async function sendLiveEvents(heldRun, liveEvents) {
-    let rest = liveEvents.map((live) => ({
-      ...live,
-      event: typeof live.event === "string" ? live.event : serializeEvent(live.event),
-    }));
-    for (;;) {
-      rest = rest.filter(({ source }) => !source.refused);
-      if (rest.length === 0) return;
-      const [batch] = splitIntoBatches(rest.map(({ event }) => event));
-      try {
-        await heldRun.appendWhole(batch);
-        for (const { onStored } of rest.splice(0, batch.length)) onStored?.();
-      } catch (error) {
-        if (!isRefusedEvent(error)) throw error;
-        const index = error.problem?.index ?? likelyRefusedIndex(rest.slice(0, batch.length));
-        rest[Math.max(index, 0)].source.refused = error;
-      }
+  let rest = liveEvents.map((live) => ({
+    ...live,
+    event: typeof live.event === "string" ? live.event : serializeEvent(live.event),
+  }));
+  for (;;) {
+    rest = rest.filter(({ source }) => !source.refused);
+    if (rest.length === 0) return;
+    const [batch] = splitIntoBatches(rest.map(({ event }) => event));
+    try {
+      await heldRun.appendWhole(batch);
+      for (const { onStored } of rest.splice(0, batch.length)) onStored?.();
+    } catch (error) {
+      if (!isRefusedEvent(error)) throw error;
+      const index = error.problem?.index ?? likelyRefusedIndex(rest.slice(0, batch.length));
+      rest[Math.max(index, 0)].source.refused = error;
     }
+  }
 }
 
 /**
- * A proxy does not say which event it rejects. This blames the first that is not a start record, because those are small.
+ * A proxy does not say which event it rejects. This blames the first that is not a start record, because those are
+ * small.
  * @param {LiveEvent[]} batch
  */
 const likelyRefusedIndex = (batch) => batch.findIndex(({ isBegin }) => !isBegin);
@@ -63,10 +64,10 @@ const likelyRefusedIndex = (batch) => batch.findIndex(({ isBegin }) => !isBegin)
 export function mergeDelta(unsent, source, { type, messageId, delta }) {
   const last = unsent.findLast((live) => live.source === source || !isTextDelta(live))?.event;
   const canMerge =
-      typeof last === "object" &&
-      last.messageId === messageId &&
-      last.type === type &&
-      last.delta.length + delta.length <= maxDeltaChars;
+    typeof last === "object" &&
+    last.messageId === messageId &&
+    last.type === type &&
+    last.delta.length + delta.length <= maxDeltaChars;
   if (canMerge) last.delta += delta;
   return canMerge;
 }

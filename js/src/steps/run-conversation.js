@@ -1,7 +1,7 @@
 // The conversation with which an agent begins. For a run that resumes an interrupt, the messages in the log are not
 // enough. The agent also needs the decisions, and the tool results of *earlier runs*: those that have resumed the same
 // interrupt, and did not finish.
-import { readInput, readRunHistory } from "../cluster/history.js";
+import { readInput, readRunHistory } from "../cluster/run-history.js";
 import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
 import { escaped } from "./step-names.js";
 /** @import { History, Json, Parts } from "../types.js" */
@@ -13,11 +13,11 @@ import { escaped } from "./step-names.js";
  */
 export function readHistoryAndDecisions({ nodes, heldRun, journal }) {
   return readRunHistory(nodes, heldRun, { forAdapter: true }).then(async (history) => {
-      // The decisions are in the run's input. Skip that request if the run cannot have any.
-      const mayResume = history.interrupts.length > 0 && journal.mayResume;
-      const resume = mayResume ? (await readInput(nodes, heldRun))?.resume : [];
-      return { ...history, resume };
-    });
+    // The decisions are in the run's input. Skip that request if the run cannot have any.
+    const mayResume = history.interrupts.length > 0 && journal.mayResume;
+    const resume = mayResume ? (await readInput(nodes, heldRun))?.resume : [];
+    return { ...history, resume };
+  });
 }
 
 /**

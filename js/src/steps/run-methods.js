@@ -4,7 +4,7 @@
 // caller, which is the agent or the function of a step, and then acts in that scope.
 import { jobsLevel } from "../cluster/levels.js";
 import { needsOf, withExpects, withNeeds } from "../conversation/interrupt-options.js";
-import { checkOptions, warnOfOptions } from "../options/option-names.js";
+import { checkOptions, warnOfOptions } from "../options/option-checks.js";
 import { currentScope, followsAwait } from "../runtime/async-context.js";
 import { expiryOf, nameOf } from "./argument-checks.js";
 import { markSymbol, stepsSymbol } from "./scope.js";
@@ -32,35 +32,35 @@ export function runMethodsOf(parts, agentScope, closedReason) {
     call: (name, input, options) => methodsOfCaller(parts).call(name, input, options),
     defer: (name, input, options) => methodsOfCaller(parts).defer(name, input, options),
 
-      usage: (name, ...extra) => {
-        if (typeof name === "object")
-          throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
-        warnOfOptions("run.usage", extra);
-        // The count is a step, so that a new host gets the same numbers.
+    usage: (name, ...extra) => {
+      if (typeof name === "object")
+        throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
+      warnOfOptions("run.usage", extra);
+      // The count is a step, so that a new host gets the same numbers.
       return methodsOfCaller(parts).step(nameOf("usage", name), async ({ signal }) => {
         await level.need(jobsLevel, "run.usage", signal, Infinity);
         return spentSoFar(nodes, steps.runId, steps.usage, signal);
       });
     },
 
-      interrupt: (id, details) => {
-        const {
-          reason = "input_required",
-          message,
-          toolCallId,
-          expiresAt,
-          needs,
-          expects,
-        } = checkOptions("interrupt", details);
-        if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
-        // An interrupt after the end of the agent is a mistake of the program, unless the run was halted.
+    interrupt: (id, details) => {
+      const {
+        reason = "input_required",
+        message,
+        toolCallId,
+        expiresAt,
+        needs,
+        expects,
+      } = checkOptions("interrupt", details);
+      if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
+      // An interrupt after the end of the agent is a mistake of the program, unless the run was halted.
       if (closedReason() && !steps.halted.aborted) throw new TypeError(closedReason());
       const scope = steps.scope();
       const expiresAtOnNodes = steps.clock.expiry(expiryOf(expiresAt));
       const interrupt = { id, reason, message, toolCallId, expiresAt: expiresAtOnNodes };
-        scope.note({ interrupt: withExpects(withNeeds(interrupt, needsOf("needs", needs)), expects) });
-      },
-    });
+      scope.note({ interrupt: withExpects(withNeeds(interrupt, needsOf("needs", needs)), expects) });
+    },
+  });
 }
 
 /**

@@ -2,7 +2,7 @@
 // *journal*: what earlier hosts have left in the log. A run that keeps losing its hosts without progress fails here.
 import { RunlogError } from "../errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-import { tooManyCutOffsError } from "../lease/held-run.js";
+import { tooManyCutOffsError } from "../lease/held-run-errors.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
 import { eventsBeforeRelease } from "./run-release.js";
 /** @import { Json, Parts } from "../types.js" */

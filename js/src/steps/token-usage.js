@@ -1,5 +1,5 @@
 // The result of `run.usage`.
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 /** @import { Nodes, Usage, UsageSoFar } from "../types.js" */
 
 /**

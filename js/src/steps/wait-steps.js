@@ -5,7 +5,7 @@
 // A `task` is one call of a step, and its `scope` is the calling code: the agent, or the function of another step.
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
-import { isRefusedEvent } from "../lease/held-run.js";
+import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { storeError } from "../records/step-outcome.js";
 import { ChildStep } from "./child-step.js";
@@ -85,7 +85,8 @@ export class WaitSteps {
     // JSON has no Infinity, so an endless wait stores no deadline.
     const untilToStore = until === Infinity ? undefined : until;
     // `clock.stamp` lets a host with another clock convert the deadline.
-    const fields = untilToStore === undefined ? beginFields : { ...beginFields, until: untilToStore, clock: clock.stamp };
+    const fields =
+      untilToStore === undefined ? beginFields : { ...beginFields, until: untilToStore, clock: clock.stamp };
     const hasStartRecord = scope.order.hasCall(name) && untilToStore === untilOfEarlierHost;
     if (hasStartRecord) return { until };
     return { until, startRecordStored: outbox.join(outbox.beginEvent(name, fields)) };

@@ -3,7 +3,7 @@
 //
 // `chat` is TanStack's agent loop, and a chunk is one of its AG-UI events. `ModelCalls` stores what the adapter sends,
 // as the value of the step. `ReplyRecorder` writes what `chat` yields, after its middleware, into the conversation.
-import { markOf } from "../conversation/rejected-attachments.js";
+import { markOf } from "../conversation/attachment-names.js";
 import { callEvents } from "../events.js";
 import { digest } from "../platform/digest.js";
 import { unlessAborted } from "../platform/timers.js";

@@ -6,8 +6,8 @@
 // calls in the messages by id. Models can reuse an id, and the transcript then renames the newer call. So a tool call
 // can have two ids. If the program passes its own `messages`, these are used instead of the history.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
-import { withoutOverruledDenials } from "../cluster/history.js";
-import { withNotes } from "../conversation/rejected-attachments.js";
+import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
+import { withNotes } from "../conversation/rejected-attachment-notes.js";
 import { findCall, openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import {
@@ -19,7 +19,7 @@ import {
   withNeeds,
 } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
-import { rejectMistakes } from "../options/option-names.js";
+import { rejectMistakes } from "../options/option-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";

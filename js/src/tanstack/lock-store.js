@@ -2,7 +2,7 @@
 // are named locks of the cluster, with a lease that this file renews. The lock with which TanStack claims a run is
 // special: it is the lease of that run, so nobody can claim a run while its host is alive.
 import { RunlogError, fallback, hasCode } from "../errors.js";
-import { dropHeldRun } from "../lease/leases.js";
+import { dropHeldRun } from "../lease/held-run-registry.js";
 /** @import { Client, Timer } from "../types.js" */
 
 /** TanStack claims a run with a lock of this name before it writes the run. */

@@ -4,9 +4,9 @@
 // A run can end without TanStack updating its record, for example if its host dies. So the status of an ended run comes
 // from the log, unless this store has ended the run itself and has set the flag `tanstackEnded`.
 import { rowsOf } from "../cluster/paginated-lists.js";
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
-import { dropHeldRun, findHeldRun } from "../lease/leases.js";
+import { dropHeldRun, findHeldRun } from "../lease/held-run-registry.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 /** @import { Client, HeldRun, RunInfo } from "../types.js" */
 

@@ -6,7 +6,7 @@
 //   - TanStack wants an offset for every chunk. A chunk that is not stored gets the last real offset with a unique
 //     suffix, such as `17+1.2`. Reading ignores the suffix
 import { RunlogError, hasCode } from "../errors.js";
-import { dropHeldRun, findHeldRun } from "../lease/leases.js";
+import { dropHeldRun, findHeldRun } from "../lease/held-run-registry.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { pause } from "../platform/timers.js";
 import { withAllUsage } from "../event-sources/token-usage.js";

@@ -1,7 +1,7 @@
 // If a run is stopped or its host dies, TanStack AI does not save the unfinished reply. The log still has it, so the
 // message store adds it when it loads the thread.
 import { readThread } from "../cluster/history.js";
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { asSent } from "../conversation/call-ids.js";
 import { withJsonArguments } from "./to-tanstack-messages.js";
 /** @import { Client, RunInfo } from "../types.js" */

@@ -1,6 +1,6 @@
 // A simulated host of a crash test. It runs in the process of the test. Each of its runs has a `Probe`, which reports
 // the points at which a crash is possible, such as before and after each step. The host asks `diesAt` at each point.
-import { findHeldRun } from "../lease/leases.js";
+import { findHeldRun } from "../lease/held-run-registry.js";
 import { stepsSymbol } from "../steps/scope.js";
 import { Probe } from "./crash-points.js";
 /** @import { RecordContext, Task } from "../types.js" */

@@ -1,6 +1,6 @@
 // A crash test executes an agent many times, and compares these trials. This file reads what one trial has left in the
 // log, and normalises it for that comparison: it masks the ids that are new in each trial, and sorts the runs.
-import { runPath } from "../cluster/nodes.js";
+import { runPath } from "../cluster/api-paths.js";
 import { textOf } from "../steps/errors.js";
 /** @import { Json, RunInfo } from "../types.js" */
 /** @import { Trial } from "./trial.js" */

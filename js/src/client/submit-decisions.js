@@ -1,0 +1,76 @@
+// Handles a call of `submit` that has decisions on interrupts, such as the approval of a tool call. The decisions come
+// from a frontend, which can be stale, and whose edits must not be trusted.
+import { readBranch, readThread } from "../cluster/history.js";
+import { isUser } from "../conversation/turns.js";
+import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
+import { fallback } from "../errors.js";
+import { readAndPlan, createRun } from "./submit-request.js";
+/** @import { Json, Nodes } from "../types.js" */
+/** @import { Input, Request } from "./submit-request.js" */
+
+/**
+ * Creates the run that resumes interrupts. It replaces no turns, because a decision belongs to its call. Results of the
+ * frontend's tools can come with the decisions.
+ * @param {Request} request
+ */
+export async function sendDecisions(request) {
+  const { log, list, input, options } = request;
+  const { threadId, parentRunId, signal } = options;
+
+  // If the last turn has tool results, a plan says which of them may be sent. It gets the list without its new
+  // messages, so that it replaces no turns. If the thread cannot be read, the decisions go without results.
+  const afterLastUserMessage = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1);
+  const hasResults = afterLastUserMessage.some(({ role }) => role === "tool");
+  const readingResults = hasResults
+    ? readAndPlan({ ...request, list: { ...list, sending: [] } }).catch(
+        fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
+      )
+    : undefined;
+  // At the same time, check that an explicit parent does not lead back to a replaced branch.
+  const checkingApprovals =
+    parentRunId &&
+    checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden"));
+  const [found] = await Promise.all([readingResults, checkingApprovals]);
+  const resume = input.resume?.map(asForwarded);
+  return createRun(
+    request,
+    { messages: [...(found?.plan.results ?? []), ...list.sending], resume },
+    { onBusy: "reject" },
+  );
+}
+
+/**
+ * Marks a decision that edits the arguments of a call as forwarded. The client's credential can have `write`, but the
+ * edit comes from a frontend, so it must not be trusted.
+ * @param {Json} decision
+ */
+function asForwarded(decision) {
+  if (decision.payload?.editedArgs === undefined) return decision;
+  return { ...decision, metadata: { ...decision.metadata, "runlog.forwarded": true } };
+}
+
+/**
+ * Throws if a stale frontend approves a call of a replaced branch. Its `parentRunId` would return to that branch. Such
+ * an interrupt can still be open: an edit cancels only the interrupts that it has read, and the replaced run can raise
+ * one just after that.
+ * @param {Nodes} nodes
+ * @param {string} threadId
+ * @param {Input} input
+ * @param {AbortSignal} [signal]
+ */
+async function checkApprovals(nodes, threadId, { resume }, signal) {
+  const ids = resume
+    ?.filter(({ status, payload }) => status === "resolved" && approves(payload))
+    .map(({ interruptId }) => interruptId);
+  if (!ids?.length) return;
+  const thread = await readThread(nodes, threadId, { signal });
+  // The newest run is always on the newest branch. So only the approvals of older runs need a look at that branch.
+  const older = thread.interrupts.filter(
+    ({ interruptId, interrupt, status, runId }) =>
+      ids.includes(interruptId) && interrupt?.toolCallId && status === "pending" && runId !== thread.runs[0]?.runId,
+  );
+  if (older.length === 0) return;
+  const { runIds } = await readBranch(nodes, thread, { signal });
+  const replaced = older.find(({ runId }) => !runIds.includes(runId));
+  if (replaced) throw outdatedApproval(replaced.interruptId);
+}

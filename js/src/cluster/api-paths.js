@@ -1,0 +1,16 @@
+// Builds the paths of runs and threads in the HTTP API. `rest` is what follows the id: a subpath, a query, or both.
+/** @import { Nodes, Init } from "./nodes.js" */
+
+/** @param {string} runId */
+export const runPath = (runId, rest = "") => `/v1/runs/${encodeURIComponent(runId)}${rest}`;
+
+/** @param {string} threadId */
+export const threadPath = (threadId, rest = "") => `/v1/threads/${encodeURIComponent(threadId)}${rest}`;
+
+/**
+ * Returns the present state of a run.
+ * @param {Nodes} nodes
+ * @param {string} runId
+ * @param {Init} [init]
+ */
+export const readRun = (nodes, runId, init) => nodes.json(runPath(runId, "?consistency=linearizable"), init);

@@ -1,0 +1,58 @@
+// Puts together the headers of a request to a node: the credential, the trace context, the client's clock, and what
+// proxies and nodes of other versions need.
+import { traceHeader } from "../platform/tracing.js";
+import { warnOfKeyInFrontend } from "./access.js";
+import { packageLevel } from "./levels.js";
+/** @import { Init } from "./nodes.js" */
+
+/**
+ * Returns what one attempt sends. A later source of headers overrides an earlier one.
+ * @param {string} path
+ * @param {Init} init
+ * @param {Record<string, string> | undefined} clientHeaders from the client's option `headers`
+ * @param {string | undefined} credential
+ */
+export function buildRequest(path, { method, body, upload, headers, sendsClock }, clientHeaders, credential) {
+  warnOfKeyInFrontend(credential);
+  const createsRun = method === "POST" && path === "/v1/runs";
+  return {
+    method,
+    body,
+    upload,
+    headers: {
+      ...(createsRun && traceHeader(clientHeaders)),
+      ...(sendsClock && { "Runlog-Now": String(Date.now()) }),
+      ...clientHeaders,
+      ...(credential && { Authorization: `Bearer ${credential}` }),
+      ...headers,
+    },
+  };
+}
+
+/**
+ * Repeats the path in a header, because some proxies decode the "/" inside an id. A browser does this only if the
+ * address has a path, which shows that it is a proxy. The header costs a browser a CORS preflight, and older nodes may
+ * not allow it.
+ * @param {Record<string, string>} headers
+ * @param {string} base
+ * @param {string} path
+ */
+export function addPathHeader(headers, base, path) {
+  const [route] = path.split("?", 1);
+  if (route.includes("%2F") && (!globalThis.location || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
+}
+
+/**
+ * Adds the package's level to a request, and returns the request's path. A web page on another origin uses a query
+ * parameter, because a header costs it a CORS preflight, and older nodes and proxies may not allow it.
+ * @param {Record<string, string>} headers
+ * @param {string} base
+ * @param {string} path
+ */
+export function addClientLevel(headers, base, path) {
+  if (globalThis.location && new URL(base).origin !== globalThis.location.origin) {
+    return `${path}${path.includes("?") ? "&" : "?"}clientLevel=${packageLevel}`;
+  }
+  headers["Runlog-Client-Level"] = String(packageLevel);
+  return path;
+}

@@ -1,0 +1,33 @@
+// The step record of a model call lists the attachments of its prompt by name (see attachment-names.js). This file
+// matches those names with the files of the conversation, to tell which call has sent which file.
+import { maxNames } from "./attachment-names.js";
+/** @import { Call } from "./model-call-outcomes.js" */
+/** @import { File } from "./rejected-attachment-detection.js" */
+
+/**
+ * Returns a function that tells whether the prompt of a call had an attachment. Records list attachments by name, which
+ * is a hash of the content. A library can download or convert a file, which changes that hash. So the names that match
+ * no file are paired, from the end, with the files that no record names.
+ * @param {Call[]} calls
+ * @param {File[]} files
+ */
+export function matcherOf(calls, files) {
+  const lists = calls.map(({ names = [] }) => names);
+  const named = new Set(lists.flat());
+  const longest = lists.reduce((best, list) => (list.length > best.length ? list : best), []);
+  const namesWithoutFile = longest.filter((name) => !files.some((file) => file.name === name));
+  /**
+   * The name under which each file was sent.
+   * @type {Map<File, string | undefined>}
+   */
+  const sentNames = new Map();
+  for (const file of files.toReversed()) sentNames.set(file, named.has(file.name) ? file.name : namesWithoutFile.pop());
+
+  return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) => {
+    // The record is from an earlier version, or from a call before the first attachment came from the inbox.
+    if (!names) return !isAnswered || named.size === 0;
+    const sentName = sentNames.get(file);
+    // A full list may have had no room for the file.
+    return sentName ? names.includes(sentName) : names.length >= maxNames;
+  };
+}

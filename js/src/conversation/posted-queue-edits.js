@@ -1,0 +1,59 @@
+// A frontend posts its whole list of messages with each request (see posted-messages-plan.js). While a run is
+// active, new messages wait in the thread's queue, each in a queued run. This file finds out whether a list repeats,
+// edits or removes such a message. `list.sending` has the messages that the user is sending now.
+import { isUser, hasMessage } from "./turns.js";
+/** @import { Thread } from "../types.js" */
+/** @import { Queued, List, ThreadState } from "./posted-messages-plan.js" */
+
+/** The metadata key under which a queued message has the id of the user message before it in its list. */
+export const followsKey = "runlog.follows";
+
+/** Returns the messages of all queued runs. */
+export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMap(({ messages }) => messages);
+
+/**
+ * Finds the queued run that a list repeats, or those that it replaces. The list concerns the queue in two cases: its
+ * last message is queued already, or the user has removed a queued message.
+ * @param {List} list
+ * @param {ThreadState} state
+ * @returns {{ repeats?: string, unqueued: Queued[] }}
+ */
+export function planQueue(list, state) {
+  const { queued = [] } = state.thread;
+  const lastId = list.sending.at(-1)?.id;
+  const queuedMessage = queuedIn(state.thread).find(({ id }) => id === lastId);
+  const change = queuedMessage && list.compare(queuedMessage);
+  const editedId = queuedMessage?.id ?? firstRemovedMessageId(list, state);
+  const at = queued.findIndex(({ messages }) => hasMessage(messages, editedId));
+  if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
+  // An unchanged message is a retry. A resent message needs another id for its reply, so only its own run is replaced.
+  if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
+  if (change === "resent") return { unqueued: [queued[at]] };
+  // The user has edited or removed a queued message. Its run is cancelled, and so are the later runs with messages.
+  return { unqueued: queued.slice(at).filter(({ messages }) => messages.length > 0) };
+}
+
+/**
+ * Returns the id of the oldest user message that a frontend has sent and then removed from its list. It returns
+ * undefined unless the frontend's last run is queued.
+ *
+ * A queued message that the list lacks can also come from another tab. So this begins at the message of the frontend's
+ * last run, and goes back through the messages that the same tab has sent before it (`followsKey`), as long as the list
+ * lacks them.
+ * @param {List} list
+ * @param {ThreadState} state
+ * @returns {string | undefined}
+ */
+export function firstRemovedMessageId({ earlier, sending, shownRunId }, { thread, newest }) {
+  const messages = [...newest.branch.messages, ...queuedIn(thread)];
+  const posted = [...earlier, ...sending];
+  let oldestRemovedId;
+  let soughtId = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
+  for (const { id, metadata } of messages.reverse()) {
+    if (soughtId !== undefined && id === soughtId && !hasMessage(posted, id)) {
+      oldestRemovedId = id;
+      soughtId = metadata?.[followsKey];
+    }
+  }
+  return oldestRemovedId;
+}

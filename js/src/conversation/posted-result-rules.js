@@ -1,0 +1,63 @@
+// A frontend runs some tools itself, and posts their results in its list of messages (see posted-messages-plan.js).
+// This file decides whether such a result may start a run, and whether another tab has sent it already.
+import { asSent, findCall } from "./call-ids.js";
+import { hasMessage, lastTurnOf } from "./turns.js";
+import { queuedIn } from "./posted-queue-edits.js";
+/** @import { Json } from "../types.js" */
+/** @import { Version, List, Rules, ThreadState } from "./posted-messages-plan.js" */
+
+/**
+ * Reports whether the frontend may send the result of a tool call that has none. Not every such call is the frontend's:
+ * a host may still be running it, or may have been cut off.
+ * @param {Json} result
+ * @param {Version} parent
+ * @param {ThreadState} state
+ * @param {Rules} rules
+ */
+export function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
+  // With the rule "open", any call of an ended run qualifies.
+  if (resultsForCalls === "open") return parent !== newest || thread.runs[0].ended;
+
+  // The call must be in the tool history, and no result for it may wait in the queue.
+  const call = calls.find((logged) => logged.toolCallId === toolCallId);
+  if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
+
+  // A call with an interrupt needs a decision, and not a result.
+  const interruptsOfRun = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
+  const callIdsOfRun = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
+  // A later run can raise an interrupt about the call, too.
+  const openInterrupts = parent.branch.interrupts.filter(({ status }) => status === "pending");
+  const hasInterrupt = [...interruptsOfRun, ...openInterrupts].some(
+    ({ interrupt }) => interrupt?.toolCallId && findCall(callIdsOfRun, interrupt.toolCallId) === toolCallId,
+  );
+  if (hasInterrupt) return false;
+
+  // "pending" means that the run has ended and left the call to the frontend.
+  if (call.status === "pending") return true;
+  // A run that ends with interrupts does not mark its other calls as pending, so they count, too. The exception is an
+  // approval of TanStack AI, which holds its own tools back until the decision.
+  return (
+    interruptsOfRun.length > 0 && interruptsOfRun.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval")
+  );
+}
+
+/**
+ * Each open tab runs the frontend's tool, and posts its result. If another tab was faster, this returns the run that
+ * already continues after the result at the end of the list.
+ * @param {List} list
+ * @param {ThreadState} state
+ */
+export function runWithResult({ sending, earlier, resume, shownRunId }, { thread, newest }) {
+  const [run] = thread.runs;
+  const { toolCallId } = earlier.at(-1) ?? {};
+  const sendsOnlyResult = sending.length === 0 && !resume?.length && toolCallId;
+  const hasMissedRun = shownRunId && run && run.runId !== shownRunId;
+  if (!sendsOnlyResult || !hasMissedRun) return undefined;
+  // The newest turn must be the one of the list, and have that result. `asSent` removes the suffix with which the log
+  // makes a reused call id unique.
+  const turn = lastTurnOf(newest.logged);
+  const isLogged =
+    hasMessage(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
+  // After a run that has failed, was cancelled or was lost, the result starts a new run.
+  return isLogged && ["running", "waiting", "completed"].includes(run.status) ? run.runId : undefined;
+}

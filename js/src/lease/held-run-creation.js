@@ -1,0 +1,89 @@
+// A process gets the lease of a run in two ways: a claim assigns the run to it, or it requests the lease itself. This
+// file creates the `HeldRun` for each of them.
+import { runPath } from "../cluster/api-paths.js";
+import { hasCode } from "../errors.js";
+import { Clock } from "./clock.js";
+import { HeldRun } from "./held-run.js";
+/** @import { Nodes } from "../types.js" */
+/** @import { Wanted } from "./leases.js" */
+
+/**
+ * @typedef {Object} Host the client that will hold a run
+ * @property {Nodes} nodes
+ * @property {import("../cluster/append-batching.js").AppendBatcher} appends
+ * @property {string} holder the name under which it holds leases
+ * @property {number} leaseMs its default
+ * @property {number} takeoverMs its default
+ */
+
+/**
+ * Returns the held run for a run that a claim has assigned.
+ * @param {Host} host
+ * @param {import("./claims.js").Claimed} run
+ * @param {import("./concurrency-slots.js").Slot} slot
+ */
+export function heldRunOfClaim(host, run, slot) {
+  const { runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt } = run;
+  const hasNoStepRecords = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
+  return new HeldRun(host.nodes, host.appends, {
+    runId,
+    threadId,
+    holder: host.holder,
+    epoch,
+    tail,
+    leaseMs: host.leaseMs,
+    takeoverMs: Math.max(run.takeoverMs, host.takeoverMs),
+    askedAt,
+    retryOf,
+    firstRunId,
+    createdBy,
+    scheduledAt,
+    claim: {
+      seat: slot,
+      blank: hasNoStepRecords,
+      limited: Boolean(run.limit),
+      callerRunId: run.callerRunId,
+      clock: run.clock,
+      instance: run.instance,
+      stayMs: run.stayMs,
+    },
+  });
+}
+
+/**
+ * Requests the lease from the cluster, which creates the run if it does not exist.
+ * @param {Host} host
+ * @param {Wanted} wanted
+ * @returns {Promise<HeldRun>}
+ */
+export async function requestLease(host, wanted) {
+  const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
+  const { nodes, appends, holder } = host;
+  const leaseMs = wanted.leaseMs ?? host.leaseMs;
+  const takeoverMs = wanted.takeoverMs ?? host.takeoverMs;
+  const askedAt = performance.now();
+  try {
+    const run = await nodes.json("/v1/runs", {
+      method: "POST",
+      signal,
+      urgent: true,
+      headers: { "Idempotency-Key": crypto.randomUUID() },
+      json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
+    });
+    // A retry has a `firstRunId`. Its creator is the creator of that first run.
+    const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal, urgent: true }) : run;
+    const heldRun = new HeldRun(nodes, appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
+    // Without a claim, step records do not relate their times to the log. So the clock of each such host includes all
+    // the time by which tests have advanced the cluster's.
+    if (run.skippedMs !== undefined) {
+      heldRun.clock = new Clock({ skippedMs: 0 });
+      heldRun.clock.skipTo(run.skippedMs);
+    }
+    return heldRun;
+  } catch (error) {
+    // The caller has named no thread, and the run exists in one. Request the lease again with that thread, because a
+    // run that is taken over keeps its thread.
+    if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
+    return requestLease(host, { ...wanted, threadId: error.problem?.run.threadId });
+  }
+}

@@ -1,0 +1,36 @@
+// Classifies the errors that the requests of a held run can get, and creates the errors that stop its work.
+import { isTransient } from "../cluster/request-failures.js";
+import { CallInDoubt } from "../cluster/rejections.js";
+import { RunlogError, hasCode } from "../errors.js";
+
+/**
+ * Reports whether a host retries a request after this error.
+ * @param {RunlogError} failure
+ */
+export const isRetryable = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
+
+/**
+ * Reports whether an event was rejected because of its content. The run itself can continue.
+ * @param {unknown} error
+ * @returns {error is RunlogError}
+ */
+export const isRefusedEvent = (error) =>
+  !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
+
+/** @param {string} runId */
+export const cancelledError = (runId) =>
+  new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
+
+/** @param {unknown} cause the reason of the caller's signal */
+export const givenUpError = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
+
+/**
+ * Returns the error of a run that several serverless invocations in a row have cut off.
+ * @param {string} what
+ * @param {number} times
+ */
+export const tooManyCutOffsError = (what, times) =>
+  new RunlogError(
+    "too_many_takeovers",
+    `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`,
+  );

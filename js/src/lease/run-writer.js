@@ -1,0 +1,218 @@
+// Appends the events of a held run in order and exactly once, even if responses get lost. Each append has a producer
+// number, with which a node recognizes a duplicate.
+//
+// After a takeover, an agent can emit its events again from the start. In such a replay, an `Alignment` compares them
+// with the log, and only those that the log lacks are written.
+import { headersOf } from "../cluster/append-batching.js";
+import { blockedMs } from "../cluster/proxy-rejection-detection.js";
+import { runPath } from "../cluster/api-paths.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { Alignment } from "../event-sources/alignment.js";
+import { splitIntoBatches } from "./append-size-limits.js";
+import { isRefusedEvent, cancelledError } from "./held-run-errors.js";
+/** @import { HeldRun } from "./held-run.js" */
+/** @import { Nodes } from "../types.js" */
+
+/** Each epoch has one writer, so all hosts can use the same producer name. */
+const producer = "runlog-js";
+/** Writes the events of one held run. It advances the run's `tail`, and stops the run's work if a write is rejected. */
+export class RunWriter {
+  #run;
+  #nodes;
+  #appends;
+  #confirmedAt;
+  /**
+   * Settles after the last queued write.
+   * @type {Promise<unknown>}
+   */
+  #lastWrite = Promise.resolve();
+  /** The number of writes that wait or are in progress. */
+  #pendingWrites = 0;
+  /** The producer number of the next append. */
+  #sequence = 0;
+  /**
+   * Set during a replay of events, while they are compared with the log.
+   * @type {Alignment | undefined}
+   */
+  #alignment;
+
+  /**
+   * @param {HeldRun} run
+   * @param {Nodes} nodes
+   * @param {import("../cluster/append-batching.js").AppendBatcher} appends
+   * @param {() => number} confirmedAt returns when the newest request was sent whose response has confirmed the lease
+   */
+  constructor(run, nodes, appends, confirmedAt) {
+    this.#run = run;
+    this.#nodes = nodes;
+    this.#appends = appends;
+    this.#confirmedAt = confirmedAt;
+  }
+
+  get isWriting() {
+    return this.#pendingWrites > 0;
+  }
+
+  get isReplaying() {
+    return this.#alignment !== undefined;
+  }
+
+  beginReplay() {
+    if (this.#run.tail > 0) this.#alignment = new Alignment((from) => this.#read(from), this.#run);
+  }
+
+  /**
+   * Writes those events that the log lacks. `exact` is false if their offsets are not known because of a replay.
+   * @param {string[]} events
+   * @returns {Promise<{ tail: number, exact: boolean }>}
+   */
+  append(events) {
+    return this.#inOrder(() => this.#append(events));
+  }
+
+  /**
+   * Writes all events in one append, or none of them.
+   * @param {string[]} events
+   */
+  appendWhole(events) {
+    return this.#inOrder(() => this.#send(events));
+  }
+
+  /** Ends a replay, if there is one. It resolves when all events are in the log. */
+  flush() {
+    return this.#inOrder(async () => {
+      this.#alignment?.end();
+      await this.#sendInBatches(this.#alignment?.missing() ?? []);
+    });
+  }
+
+  /**
+   * Stores events after the work has stopped. It uses another producer, because the outcome of the last append may be
+   * unknown. That producer has only one number, so this can be called only once.
+   * @param {string[]} events
+   */
+  async appendLast(events) {
+    if (events.length === 0) return;
+    const { runId, epoch } = this.#run;
+    const headers = headersOf({
+      runId,
+      runEpoch: epoch,
+      producerId: `${producer}-release`,
+      producerEpoch: epoch,
+      producerSeq: 0,
+    });
+    await this.#nodes.json(runPath(runId, "/events"), {
+      method: "POST",
+      headers,
+      body: `[${events.join(",")}]`,
+      ...this.#run.lastRequest,
+    });
+  }
+
+  /**
+   * Runs a write after all earlier ones have settled.
+   * @template T
+   * @param {() => Promise<T>} work
+   * @returns {Promise<T>}
+   */
+  #inOrder(work) {
+    this.#pendingWrites++;
+    const done = this.#lastWrite.then(work);
+    const over = () => {
+      this.#pendingWrites--;
+    };
+    this.#lastWrite = done.then(over, over);
+    return done;
+  }
+
+  /** @param {string[]} events */
+  async #append(events) {
+    const alignment = this.#alignment;
+    if (!alignment) {
+      await this.#sendInBatches(events);
+      return { tail: this.#run.tail, exact: true };
+    }
+    // During a replay, the alignment compares each event with the log. Only what the log lacks (`missing`) is written.
+    const before = this.#run.tail;
+    try {
+      for (const event of events) {
+        this.#run.signal.throwIfAborted();
+        await alignment.take(event);
+      }
+    } catch (error) {
+      if (error instanceof RunlogError) this.#run.stop(error);
+      throw error;
+    }
+    await this.#sendInBatches(alignment.missing());
+    if (alignment.done) this.#alignment = undefined;
+    // If nothing was written, report how far the replay has come in the log.
+    return { tail: this.#run.tail > before ? this.#run.tail : alignment.covered, exact: false };
+  }
+
+  /**
+   * Returns events of the log from an offset on.
+   * @param {number} from
+   * @returns {Promise<any[]>}
+   */
+  async #read(from) {
+    const init = { signal: this.#run.signal, patienceMs: this.#run.served ? Infinity : undefined, urgent: true };
+    const { events } = await this.#nodes.json(
+      runPath(this.#run.runId, `/events?from=${from}&minOffset=${from + 1}`),
+      init,
+    );
+    return events.map((/** @type {{ event: any }} */ { event }) => event);
+  }
+
+  /**
+   * Appends events in batches. If one event is invalid, the events before it are still stored.
+   * @param {string[]} events
+   */
+  async #sendInBatches(events) {
+    for (const batch of splitIntoBatches(events)) {
+      try {
+        await this.#send(batch);
+      } catch (error) {
+        // `index` is the position of the invalid event in the batch.
+        const index = hasCode(error, "invalid_event") ? error.problem?.index : 0;
+        if (index > 0) await this.#send(batch.slice(0, index)); // a batch is rejected as a whole
+        throw error;
+      }
+    }
+  }
+
+  /**
+   * Sends one append.
+   * @param {string[]} batch
+   */
+  async #send(batch) {
+    if (this.#run.over) throw new RunlogError("released", `this process has given up run ${this.#run.runId}`);
+    const { runId, epoch, signal } = this.#run;
+    const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
+    // An outage does not count for the lease, so only the cluster knows whether the run is over. A claimed run
+    // therefore retries forever. A run of `record` has a timeout, because its caller waits.
+    const patienceMs = this.#run.served ? Infinity : this.#run.leaseMs + this.#run.takeoverMs + 10_000;
+    const sentAt = performance.now();
+    // While renewals succeed, the append is retried long enough to tell whether a firewall blocks it. Another host
+    // would only repeat the step.
+    const extraMs = () => Math.min(Math.max(this.#confirmedAt() - sentAt, 0), 2 * blockedMs);
+    const advance = (/** @type {number} */ tail) => {
+      this.#sequence++;
+      this.#run.tail = tail;
+    };
+    try {
+      const response = await this.#appends.send(head, `[${batch.join(",")}]`, {
+        signal,
+        patienceMs,
+        extraMs,
+        // If a proxy rejects the append, a small placeholder event (a fence) can be stored with its number instead.
+        onFence: advance,
+      });
+      if (response.cancelRequested) this.#run.stop(cancelledError(runId));
+      this.#run.confirm(sentAt);
+      advance(response.tail);
+    } catch (error) {
+      if (error instanceof RunlogError && !isRefusedEvent(error)) this.#run.stop(error);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,104 @@
+// Checks the options that a program passes against the table in option-names.js. No other name is silently ignored: a
+// certain mistake is rejected, and any other unknown name gets a warning.
+import { warnOnce } from "../warnings.js";
+import { warnOfValues } from "./value-warnings.js";
+import { adviceFor, optionIn } from "./option-mistakes.js";
+import { optionNames } from "./option-names.js";
+/** @import { OptionsOwner } from "./option-names.js" */
+
+/**
+ * Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of
+ * `fetch`.
+ * @type {Partial<Record<OptionsOwner, string[]>>}
+ */
+const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
+
+/**
+ * Throws for an option that was certainly meant as another one, and warns once about other unknown options.
+ * @template T
+ * @param {OptionsOwner} owner
+ * @param {T} options
+ * @returns {NonNullable<T>} `{}` if there are none
+ */
+export function checkOptions(owner, options) {
+  if (options === undefined || options === null) return /** @type {any} */ ({});
+  if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal) {
+    warnOnce(`the options of ${owner} must be an object with ${listOf(optionNames[owner], "or")}`);
+    return options;
+  }
+  rejectMistakes(owner, options);
+  warnOfUnknown(owner, options);
+  warnOfValues(owner, optionNames[owner], options);
+  return options;
+}
+
+/**
+ * Warns if a function without options gets some. It ignores what `map` or an event emitter passes to a callback.
+ * @param {string} name
+ * @param {unknown[]} extra the arguments after the last parameter
+ * @param {string} [advice]
+ */
+export function warnOfOptions(name, [options], advice = "It ignores them") {
+  if (options?.constructor === Object && Object.keys(options).length > 0) warnOnce(`${name} has no options. ${advice}`);
+}
+
+/**
+ * Throws for an option that was certainly meant as another one. It ignores other unknown options, so it also suits
+ * functions that pass them on to a framework.
+ * @param {OptionsOwner} owner
+ * @param {object} options
+ */
+export function rejectMistakes(owner, options) {
+  for (const name of unknownIn(owner, options)) {
+    const advice = adviceFor(owner, name);
+    // A program that also gives the right option has passed an object with further fields.
+    if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
+      throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
+  }
+}
+
+/**
+ * Throws for every unknown option.
+ * @param {OptionsOwner} owner
+ * @param {object} options
+ */
+export function rejectUnknown(owner, options) {
+  const [name] = unknownIn(owner, options);
+  if (name !== undefined) throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
+}
+
+/**
+ * Warns about unknown options. It never throws, so it suits functions that are called after an effect.
+ * @param {OptionsOwner} owner
+ * @param {object} options
+ */
+export function warnOfUnknown(owner, options) {
+  for (const name of unknownIn(owner, options)) warnOnce(unknownOptionMessage(owner, name));
+}
+
+/**
+ * @param {OptionsOwner} owner
+ * @param {any} options
+ */
+function unknownIn(owner, options) {
+  const names = /** @type {readonly string[]} */ (optionNames[owner]);
+  return Object.keys(options).filter(
+    (name) => !names.includes(name) && options[name] !== undefined && !tolerated[owner]?.includes(name),
+  );
+}
+
+/**
+ * @param {OptionsOwner} owner
+ * @param {string} name
+ */
+function unknownOptionMessage(owner, name) {
+  const advice = adviceFor(owner, name);
+  const remedy = advice ? `Use ${advice}` : `It takes only ${listOf(optionNames[owner])}`;
+  return `${owner} has no option ${JSON.stringify(name)}. ${remedy}`;
+}
+
+/**
+ * Joins names for a sentence, as in "a, b and c".
+ * @param {readonly string[]} names
+ */
+export const listOf = (names, last = "and") => names.join(", ").replace(/, (?=\w+$)/, ` ${last} `);
