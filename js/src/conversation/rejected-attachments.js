@@ -6,13 +6,13 @@
 // The error of an agent's own step counts for all models. It must name an attachment, and have the status 400, 413, 415
 // or 422.
 import { hasSummary } from "../events.js";
-import { writerOf } from "./earlier-run-records.js";
+import { writerOf } from "./earlier-turn-records.js";
 import { AttachmentVerdicts } from "./rejected-attachment-detection.js";
 import { callOf, rejectionStatuses } from "./model-call-outcomes.js";
 import { attachmentsOf } from "./attachment-parts.js";
 import { attachmentNameOf } from "./attachment-names.js";
 /** @import { Json, Steps } from "../types.js" */
-/** @import { EarlierRecords } from "./earlier-run-records.js" */
+/** @import { EarlierRecords } from "./earlier-turn-records.js" */
 /** @import { EarlierRun, File } from "./rejected-attachment-detection.js" */
 /** @import { Call } from "./model-call-outcomes.js" */
 

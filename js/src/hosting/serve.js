@@ -12,7 +12,7 @@ import { dropHeldRun } from "../lease/held-run-registry.js";
 import { ConcurrencySlots } from "../lease/concurrency-slots.js";
 import { pause, turn } from "../platform/timers.js";
 import { onAbort, sharedSignal } from "../platform/abort-signals.js";
-import { inputsOf } from "./run-inputs.js";
+import { inputsOf } from "./run-input.js";
 import { summarizing } from "./summarize-option.js";
 /** @import { Claimed, Claims } from "../lease/claims.js" */
 /** @import { Client, HeldRun, Outcome, ServeContext, ServeOptions } from "../types.js" */

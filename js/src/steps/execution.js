@@ -10,7 +10,7 @@
 import { readInput } from "../cluster/run-history.js";
 import { readRun } from "../cluster/api-paths.js";
 import { readPrompt } from "../cluster/prompt.js";
-import { EarlierRecords } from "../conversation/earlier-run-records.js";
+import { EarlierRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupt-options.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
 import { hasCode } from "../errors.js";

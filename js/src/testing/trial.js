@@ -10,7 +10,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
-import { withFirstInput } from "../hosting/run-inputs.js";
+import { withFirstInput } from "../hosting/run-input.js";
 import { summarizing } from "../hosting/summarize-option.js";
 import { optionError } from "../options/value-checks.js";
 import { isSource } from "../event-sources/source-iteration.js";

@@ -1,5 +1,5 @@
-// Reads the step records of the earlier runs of a branch. They have what the conversation does not show, such as the
-// errors of model calls.
+// Fetches the step records of the earlier turns of a conversation. Each turn is a run of the same branch. Its records
+// have what the messages do not show, such as the errors of model calls.
 import { branchRuns } from "../cluster/run-history.js";
 import { runPath } from "../cluster/api-paths.js";
 import { mayNotReadStepsWarning } from "../cluster/prompt.js";

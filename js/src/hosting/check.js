@@ -15,7 +15,7 @@ import { pause } from "../platform/timers.js";
 import { abortWith, sharedController } from "../platform/abort-signals.js";
 import { reorderedText } from "../records/same-name-warning.js";
 import { textOf } from "../steps/errors.js";
-import { inputsOf } from "./run-inputs.js";
+import { inputsOf } from "./run-input.js";
 import { checkSummarize, summarizing } from "./summarize-option.js";
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
