@@ -3,9 +3,9 @@
 //
 // After a takeover, alignment.js compares the texts that an agent sends again with the stored texts. For that, it must
 // know to which text each chunk belongs, and where that text ends. This file tracks the open streams, and writes the
-// findings into the `Item` that wraps each event. A text's `key` is "m" (message), "r" (reasoning) or "t" (tool call),
-// followed by its id. An item's `bounds` are the keys of the texts that begin or end at its event.
-/** @import { Item } from "./alignment.js" */
+// findings into the `ParsedEvent` that wraps each event. A text's `key` is "m" (message), "r" (reasoning) or "t" (tool call),
+// followed by its id. Its `bounds` are the keys of the texts that begin or end at its event.
+/** @import { ParsedEvent } from "./parsed-event.js" */
 
 /** The types that leave the chunk stream of their agent open. */
 const closesNothing = new Set([
@@ -29,7 +29,7 @@ const maxOpen = 1024;
  * Tracks the open streams of *_CHUNK events. The run's own agent and each subagent have at most one. So a chunk without
  * an id finds its stream.
  *
- * For example, three events of one agent give these items. Only a chunk that continues a stream is a delta. `closes` is
+ * For example, three events of one agent give these results. Only a chunk that continues a stream is a delta. `closes` is
  * the part of `bounds` whose streams end at the event.
  *
  *   event                            kind     key   bounds   closes
@@ -42,47 +42,47 @@ export class ChunkStreams {
   open = [];
 
   /**
-   * Updates the streams for the next event. It also sets in the item which text it belongs to, and which texts it ends.
-   * @param {Item} item
+   * Updates the streams for the next event. It also sets in `parsed` which text it belongs to, and which texts it ends.
+   * @param {ParsedEvent} parsed
    */
-  update(item) {
-    const { type, messageId, toolCallId } = item.event;
-    if (type === "TEXT_MESSAGE_CHUNK") this.#addChunk(item, "m", messageId);
-    else if (type === "REASONING_MESSAGE_CHUNK") this.#addChunk(item, "r", messageId);
-    else if (type === "TOOL_CALL_CHUNK") this.#addChunk(item, "t", toolCallId);
+  update(parsed) {
+    const { type, messageId, toolCallId } = parsed.event;
+    if (type === "TEXT_MESSAGE_CHUNK") this.#addChunk(parsed, "m", messageId);
+    else if (type === "REASONING_MESSAGE_CHUNK") this.#addChunk(parsed, "r", messageId);
+    else if (type === "TOOL_CALL_CHUNK") this.#addChunk(parsed, "t", toolCallId);
     else if (closesAll.has(type)) this.open = [];
-    else if (!closesNothing.has(type) && closesOwnStream.test(type)) this.#close(item);
+    else if (!closesNothing.has(type) && closesOwnStream.test(type)) this.#close(parsed);
   }
 
   /**
    * Adds a chunk to its stream, or opens a new one.
-   * @param {Item} item
+   * @param {ParsedEvent} parsed
    * @param {string} prefix
    * @param {unknown} id
    */
-  #addChunk(item, prefix, id) {
+  #addChunk(parsed, prefix, id) {
     const hasId = typeof id === "string" && id !== "";
-    const stream = this.#find(item, prefix + id, hasId);
+    const stream = this.#find(parsed, prefix + id, hasId);
     if (stream) {
-      item.key = stream.key;
-      item.kind = "delta";
+      parsed.key = stream.key;
+      parsed.kind = "delta";
       return;
     }
-    this.#close(item);
+    this.#close(parsed);
     if (!hasId) {
-      item.hasNoStream = true;
+      parsed.hasNoStream = true;
       return;
     }
-    item.key = prefix + id;
-    item.opens = true;
-    item.bounds.push(item.key);
+    parsed.key = prefix + id;
+    parsed.opens = true;
+    parsed.bounds.push(parsed.key);
     if (this.open.length === maxOpen) this.open.shift();
-    this.open.push({ type: item.event.type, subagent: item.subagent, key: item.key });
+    this.open.push({ type: parsed.event.type, subagent: parsed.subagent, key: parsed.key });
   }
 
   /**
    * Finds the open stream of a chunk: by its id, or else by its agent.
-   * @param {Item} item
+   * @param {ParsedEvent} parsed
    * @param {string} key
    * @param {boolean} hasId
    */
@@ -97,14 +97,14 @@ export class ChunkStreams {
 
   /**
    * Closes the stream of an event's agent.
-   * @param {Item} item
+   * @param {ParsedEvent} parsed
    */
-  #close(item) {
-    const at = this.open.findIndex(({ subagent }) => subagent === item.subagent);
+  #close(parsed) {
+    const at = this.open.findIndex(({ subagent }) => subagent === parsed.subagent);
     if (at < 0) return;
     const [{ key }] = this.open.splice(at, 1);
-    item.bounds.push(key);
-    item.closes.push(key);
+    parsed.bounds.push(key);
+    parsed.closes.push(key);
   }
 
   /**

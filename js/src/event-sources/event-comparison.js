@@ -1,6 +1,7 @@
 // After a takeover, an agent that returns events sends them all again, and the host compares this replay with the log.
 // Some fields may differ, such as timestamps, or a default that only one side spells out. This file decides whether a
 // replayed event equals a stored event. The server has the same table, in event/alignment/event_comparison.go.
+import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 
 /**
@@ -119,15 +120,15 @@ export function differenceOf(stored, sent, ids, whole) {
  * @param {unknown} sent
  * @param {string | undefined} runOwnId the run's own id for this field, if it has one
  */
-function isSame({ absent, optional, null: isValue, id }, stored, sent, runOwnId) {
+function isSame(field, stored, sent, runOwnId) {
   if (stored === sent) return true;
-  if (!isValue) {
-    stored ??= undefined; // null counts as absent
-    sent ??= undefined;
+  const isAbsent = (/** @type {unknown} */ value) => value === undefined || (value === null && !field.null);
+  if (field.optional) {
+    if (isAbsent(sent)) return true;
+    if (isAbsent(stored) && field.id) return runOwnId === undefined || sent === runOwnId;
   }
-  if (sent === undefined && optional) return true;
-  if (stored === undefined && optional && id) return runOwnId === undefined || sent === runOwnId;
-  return canonicalJson(stored === undefined ? absent : stored) === canonicalJson(sent === undefined ? absent : sent);
+  const jsonOf = (/** @type {unknown} */ value) => canonicalJson(isAbsent(value) ? field.absent : value);
+  return jsonOf(stored) === jsonOf(sent);
 }
 
 /**
@@ -157,4 +158,20 @@ export function hintOf({ onlyIds, field }, type) {
   if (type === "RUN_STARTED" || type === "RUN_FINISHED")
     return `only ${field} differs: use the ids of the run that you take over`;
   return "only ids differ: derive ids from the run and their position in it, or save them, so that a second execution gives the same";
+}
+
+/**
+ * Returns the error for a replay whose event differs from a stored event in a field.
+ * @param {{ offset: number, event: any }} stored
+ * @param {{ event: any }} sent
+ * @param {string} field
+ * @param {string} [hint]
+ */
+export function divergedError({ offset, event }, sent, field, hint) {
+  const problem = { status: 409, code: "diverged", offset, stored: event, replayed: sent.event, field, hint };
+  return new RunlogError(
+    "diverged",
+    `the second execution differs from the event at offset ${offset} in its ${field}${hint ? `: ${hint}` : ""}`,
+    { problem },
+  );
 }

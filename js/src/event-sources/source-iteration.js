@@ -71,19 +71,15 @@ export async function* asOneRun(events, { runId, threadId }, { tenant, begun, in
   for (;;) {
     const { done, value: event } = await events.next();
     if (done) break;
-    if (event?.type === "RUN_STARTED") {
-      if (!begun) yield start(event);
-      begun = true;
-      continue;
-    }
-    if (!begun) yield start();
+    const type = event?.type;
+    if (!begun) yield start(type === "RUN_STARTED" ? event : undefined);
     begun = true;
-    if (event?.type === "RUN_FINISHED") {
-      finished = withAllUsage(finished, event);
-      continue;
+    if (type === "RUN_ERROR") {
+      yield tenant.sentEvent(withAllUsage(finished, event));
+      return;
     }
-    yield tenant.sentEvent(event?.type === "RUN_ERROR" ? withAllUsage(finished, event) : event);
-    if (event?.type === "RUN_ERROR") return;
+    if (type === "RUN_FINISHED") finished = withAllUsage(finished, event);
+    else if (type !== "RUN_STARTED") yield tenant.sentEvent(event);
   }
   if (!begun) yield start();
   yield { type: "RUN_FINISHED", ...finished, ...ids };

@@ -15,8 +15,7 @@ import { withdrawal } from "../events.js";
  * The messages and tool calls that earlier hosts have left open are closed when the source starts over or finishes,
  * unless the source has ended them itself. A partial text stays, and a partial tool call is withdrawn.
  *
- * `used` has the message ids of earlier hosts, `open` the closing event for each message or call that they have left
- * open, and `renamed` the new ids of this host. For example, the log ends in the middle of the message `run:1`, and the
+ * For example, the log ends in the middle of the message `run:1`, and the
  * source of epoch 2 starts `run:1` again. This yields the END of `run:1`, and then the START of `run:1-2`.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
@@ -25,24 +24,31 @@ import { withdrawal } from "../events.js";
  * @returns {AsyncGenerator<any, void, void>}
  */
 export async function* afterEarlierHosts(events, nodes, heldRun, runId) {
-  const { used, open } = await earlierEvents(nodes, heldRun);
-  const isReusedNumberedId = (/** @type {string} */ id) => used.has(id) && id.includes(runId) && /:\d+$/.test(id);
+  const { usedIds, closingEvents } = await earlierEvents(nodes, heldRun);
+  const isReusedNumberedId = (/** @type {string} */ id) => usedIds.has(id) && id.includes(runId) && /:\d+$/.test(id);
   /** @type {Map<string, string>} */
-  const renamed = new Map();
+  const newIds = new Map();
   for await (const event of events) {
     const { edge, key } = edgeOf(event);
-    if (edge === "START" && isReusedNumberedId(event.messageId))
-      renamed.set(event.messageId, `${event.messageId}-${heldRun.epoch}`);
-    const startsAnew = edge === "START" && (renamed.has(event.messageId) || open.has(key));
-    if (event?.type === "RUN_FINISHED" || startsAnew) {
-      yield* open.values();
-      open.clear();
+    let startsOver = false;
+    if (edge === "START") {
+      if (isReusedNumberedId(event.messageId)) newIds.set(event.messageId, `${event.messageId}-${heldRun.epoch}`);
+      startsOver = newIds.has(event.messageId) || closingEvents.has(key);
     }
-    if (edge === "END") open.delete(key);
-    const messageId = renamed.get(event?.messageId);
-    yield messageId ? { ...event, messageId } : event;
+    if (event?.type === "RUN_FINISHED" || startsOver) {
+      yield* closingEvents.values();
+      closingEvents.clear();
+    }
+    if (edge === "END") closingEvents.delete(key);
+    yield withMessageId(event, newIds.get(event?.messageId));
   }
 }
+
+/**
+ * @param {any} event
+ * @param {string | undefined} messageId replaces the id of the event, if it is set
+ */
+const withMessageId = (event, messageId) => (messageId ? { ...event, messageId } : event);
 
 /**
  * Returns the message ids that a run has used, and the event that closes each open message or tool call.
@@ -51,23 +57,23 @@ export async function* afterEarlierHosts(events, nodes, heldRun, runId) {
  */
 async function earlierEvents(nodes, { runId, signal }) {
   /** @type {Set<string>} */
-  const used = new Set();
+  const usedIds = new Set();
   /** @type {Map<string, object>} */
-  const open = new Map();
+  const closingEvents = new Map();
   try {
     for await (const { event } of tail(nodes, runId, { live: false, signal })) {
       const { kind, edge, key } = edgeOf(event);
       const { messageId, toolCallId } = event;
-      if (edge === "END") open.delete(key);
+      if (edge === "END") closingEvents.delete(key);
       if (edge !== "START") continue;
-      if (kind !== "TOOL_CALL") used.add(messageId);
-      open.set(key, kind === "TOOL_CALL" ? withdrawal("CALL", toolCallId) : { type: `${kind}_END`, messageId });
+      if (kind !== "TOOL_CALL") usedIds.add(messageId);
+      closingEvents.set(key, kind === "TOOL_CALL" ? withdrawal("CALL", toolCallId) : { type: `${kind}_END`, messageId });
     }
   } catch (error) {
     // A host without the permission to read gets no correction.
     if (!hasCode(error, "forbidden")) throw error;
   }
-  return { used, open };
+  return { usedIds, closingEvents };
 }
 
 /**

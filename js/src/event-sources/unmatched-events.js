@@ -1,0 +1,109 @@
+// After a takeover, an agent that returns events sends them all again, and alignment.js compares this replay with the
+// log. For that, it reads ahead in the log. This file holds the stored events that were read and not matched yet.
+//
+// They wait by kind, because each kind has its own rule: deltas are matched by their characters (unmatched-texts.js),
+// and CUSTOM and RAW events are optional (unmatched-notices.js). All other events are *strict*: the replay must send
+// them in the same order. A strict event that begins or ends a text also waits in the queue of that text.
+import { differenceOf, divergedError, hintOf, noticeOf } from "./event-comparison.js";
+import { UnmatchedNotices } from "./unmatched-notices.js";
+import { UnmatchedTexts } from "./unmatched-texts.js";
+/** @import { ChunkStreams } from "./chunk-streams.js" */
+/** @import { ParsedEvent } from "./parsed-event.js" */
+
+/** The stored events that the replay has yet to send. */
+export class UnmatchedEvents {
+  texts = new UnmatchedTexts();
+  notices = new UnmatchedNotices();
+  /** @type {ParsedEvent[]} */
+  #strict = [];
+  #strictSize = 0;
+  /** The number of strict events that were ever added. */
+  #lastSequence = 0;
+
+  get hasStrict() {
+    return this.#strict.length > 0;
+  }
+
+  /** Whether the replay must still send something. Notices do not count. */
+  get hasRequired() {
+    return this.hasStrict || this.texts.hasDeltas;
+  }
+
+  /** The estimated memory of the required events, in characters. */
+  get size() {
+    return this.#strictSize + this.texts.size;
+  }
+
+  /** The event that ends all texts, such as RUN_FINISHED, if there is one. Nothing is read beyond it. */
+  get barrier() {
+    const last = this.#strict.at(-1);
+    return last?.isBarrier ? last : undefined;
+  }
+
+  /** Returns the required event with the lowest offset. */
+  first() {
+    const delta = this.texts.firstDelta();
+    const strict = this.#strict.at(0);
+    if (!delta || !strict) return delta ?? strict;
+    return delta.offset < strict.offset ? delta : strict;
+  }
+
+  /**
+   * Adds the next event of the log.
+   * @param {ParsedEvent} stored
+   * @param {ChunkStreams} sentStreams the streams of *_CHUNK events that are open in the replay
+   */
+  add(stored, sentStreams) {
+    if (stored.kind === "notice") {
+      this.notices.add(noticeOf(stored.event), this.#lastSequence);
+      return;
+    }
+    if (stored.kind === "strict") this.#addStrict(stored);
+    else this.#addBoundsOfChunk(stored, sentStreams);
+    if (stored.text !== "") this.texts.addDelta(stored);
+  }
+
+  /**
+   * Removes the first strict event. It throws `diverged` unless the event of the replay equals it.
+   * @param {ParsedEvent} sent
+   * @param {Record<string, string>} ids `runId` and `threadId` of the run
+   */
+  matchStrict(sent, ids) {
+    const [stored] = this.#strict;
+    const difference = differenceOf(stored.event, sent.event, ids, stored.hasNoStream || sent.hasNoStream);
+    if (difference) throw divergedError(stored, sent, difference.field, hintOf(difference, stored.event.type));
+    this.texts.checkNoTextBefore(stored, sent);
+    this.texts.removeThrough(stored);
+    this.#strict.shift();
+    this.#strictSize -= stored.size;
+    this.notices.dropBefore(stored.sequence);
+  }
+
+  /**
+   * Removes an equal notice before the first strict event, and reports whether there was one.
+   * @param {string | undefined} fingerprint from `noticeOf`
+   */
+  takeNotice(fingerprint) {
+    return this.notices.takeBefore(fingerprint, this.#strict[0]?.sequence ?? Infinity);
+  }
+
+  /** @param {ParsedEvent} stored */
+  #addStrict(stored) {
+    stored.sequence = ++this.#lastSequence;
+    this.#strict.push(stored);
+    this.#strictSize += stored.size;
+    for (const key of stored.bounds) this.texts.addBound(key, stored);
+  }
+
+  /**
+   * A chunk that continues one stream is a bound of the streams that it closes. This skips a stream that the replay has
+   * closed already, because the replay would never reach that bound.
+   * @param {ParsedEvent} stored
+   * @param {ChunkStreams} sentStreams
+   */
+  #addBoundsOfChunk(stored, sentStreams) {
+    for (const key of stored.closes) {
+      if (sentStreams.has(key) || this.texts.has(key)) this.texts.addBound(key, stored);
+    }
+  }
+}
