@@ -4,24 +4,17 @@
 // one of `concurrency` slots. While slots are free, the host claims runs for them. While all are taken, it sends
 // heartbeats, which are claims for zero runs. The loop ends with `stop`, with the caller's signal, or when the host has
 // had no run for `idleMs`.
-import { readInput, readMessages } from "../cluster/run-history.js";
-import { readRun } from "../cluster/api-paths.js";
-import { hasCode } from "../errors.js";
 import { givenUpError } from "../lease/held-run-errors.js";
 import { dropHeldRun } from "../lease/held-run-registry.js";
 import { ConcurrencySlots } from "../lease/concurrency-slots.js";
 import { pause, turn } from "../platform/timers.js";
 import { onAbort, sharedSignal } from "../platform/abort-signals.js";
-import { inputsOf } from "./run-input.js";
-import { summarizing } from "./summarize-option.js";
+import { executeClaimedRun } from "./claimed-run.js";
 /** @import { Claimed, Claims } from "../lease/claims.js" */
-/** @import { Client, HeldRun, Outcome, ServeContext, ServeOptions } from "../types.js" */
+/** @import { Client, HeldRun } from "../types.js" */
+/** @import { Agent, RunOptions } from "./claimed-run.js" */
 
-/**
- * @typedef {(context: ServeContext) => any} Agent
- * @typedef {ServeOptions & { concurrency: number, idleMs: number, declared: boolean }} Options `declared`: whether
- *   the agent has a declared input type. See `inputsOf`
- */
+/** @typedef {RunOptions & { concurrency: number, idleMs: number }} Options */
 
 /** How long a claim waits for a run. It is short, so that a host soon leaves a node that hangs. */
 const maxClaimWaitMs = 5000;
@@ -42,7 +35,7 @@ export class ServeLoop {
   #agent;
   #options;
   #slots;
-  #renewer;
+  #leaseRenewer;
   /**
    * The runs in progress, each with a promise for the end of its work.
    * @type {Map<HeldRun, Promise<void>>}
@@ -54,7 +47,7 @@ export class ServeLoop {
    * Set while all slots are taken. It aborts when a slot becomes free, which ends the heartbeats.
    * @type {AbortController | undefined}
    */
-  #full;
+  #heartbeats;
   /** When the last run ended, or the loop began. The idle time counts from here. */
   #lastWorkAt = performance.now();
 
@@ -69,10 +62,9 @@ export class ServeLoop {
     this.#claims = claims;
     this.#agent = agent;
     this.#options = options;
-    // `upkeep` returns the object that renews the leases of this loop's runs.
-    this.#renewer = log._leases.upkeep();
+    this.#leaseRenewer = log._leases.upkeep();
     this.#slots = new ConcurrencySlots(options.concurrency, {
-      onFree: () => this.#full?.abort(),
+      onFree: () => this.#heartbeats?.abort(),
       // A run needs its slot back, but the open claim has reserved all free ones. `hurry` ends that claim early.
       onLack: () => claims.hurry?.(),
     });
@@ -102,7 +94,7 @@ export class ServeLoop {
   /** Stops claiming runs. The runs in progress continue. */
   stop() {
     this.#stop.abort();
-    this.#full?.abort();
+    this.#heartbeats?.abort();
   }
 
   /** Aborts the remaining requests, such as releases. A drain (a graceful stop) calls this when its time is over. */
@@ -120,16 +112,14 @@ export class ServeLoop {
     const { signal } = this.#stop;
     const began = performance.now();
     const idleAt = this.#runs.size === 0 ? this.#lastWorkAt + idleMs : Infinity;
-    const untilIdleMs = Math.max(idleAt - began, 0);
-    // The runs in progress can end during the claim. So the wait is limited to `idleMs` even if the host is busy now.
-    const claimMs = Math.min(maxClaimWaitMs, untilIdleMs, Math.max(idleMs, minBusyClaimWaitMs));
+    const waitMs = claimWaitMs(idleMs, Math.max(idleAt - began, 0));
     // `portion` limits one claim, so that the fastest host does not take a whole burst of runs.
     const max = Math.min(this.#slots.free, this.#claims.portion);
     /** @type {Claimed[]} */
     let runs = [];
     this.#slots.reserve(max);
     try {
-      runs = await this.#claims.next(max, Math.ceil(claimMs), signal);
+      runs = await this.#claims.next(max, waitMs, signal);
     } finally {
       this.#slots.giveBack(max - runs.length);
     }
@@ -141,14 +131,14 @@ export class ServeLoop {
 
   /** Sends heartbeats until a slot is free. They tell the cluster that this host is alive. */
   async #sendHeartbeats() {
-    this.#full = new AbortController();
-    const { signal } = this.#full;
+    this.#heartbeats = new AbortController();
+    const { signal } = this.#heartbeats;
     await pause(firstHeartbeatMs, signal);
     while (!signal.aborted) {
       await this.#claims.next(0, maxClaimWaitMs, signal);
       await pause(minClaimIntervalMs, signal);
     }
-    this.#full = undefined;
+    this.#heartbeats = undefined;
   }
 
   /**
@@ -161,14 +151,14 @@ export class ServeLoop {
     // becoming idle, so a host with `idleMs` does not do it.
     const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
     // `adopt` makes a held run of the claimed one, and begins to renew its lease.
-    const heldRun = this.#log._leases.adopt({ ...run, stayMs }, slot, this.#renewer);
+    const heldRun = this.#log._leases.adopt({ ...run, stayMs }, slot, this.#leaseRenewer);
     if (this.#stop.signal.aborted) {
       await heldRun.release().catch(() => {}); // the lease expires by itself
       slot.leave();
       dropHeldRun(heldRun);
       return;
     }
-    const work = this.#execute(heldRun, run)
+    const work = executeClaimedRun(this.#log, heldRun, run, this.#agent, this.#options)
       .catch((error) => console.error(`runlog: run ${run.runId} failed:`, error))
       .finally(() => {
         this.#runs.delete(heldRun);
@@ -177,59 +167,13 @@ export class ServeLoop {
       });
     this.#runs.set(heldRun, work);
   }
-
-  /**
-   * Calls the agent for a run, and reports the outcome. The response to the claim usually has the run's input, messages
-   * and metadata. This reads those that it lacks.
-   * @param {HeldRun} heldRun
-   * @param {Claimed} run
-   */
-  async #execute(heldRun, run) {
-    const { onTakeover, onEnd, result, declared, summarize } = this.#options;
-    const nodes = this.#log._nodes;
-    const agent = summarizing(this.#agent, summarize, run.messages);
-    const tailAtClaim = heldRun.tail;
-    // If the input cannot be read, the run is stopped. It is started nevertheless, so that it gets an outcome.
-    const stopRun = (/** @type {any} */ error) => heldRun.stop(error);
-    let { input } = run;
-    input ??= (await readInput(nodes, heldRun).catch(stopRun)) ?? {};
-    // The last argument returns the run's part of the context that the agent gets.
-    const { runId, threadId, done } = this.#log._start(heldRun, agent, { input, onTakeover, result }, async (steps) => {
-      // With `summarize`, the wrapped agent sets the messages itself. Otherwise `completed` adds the tool results of
-      // earlier runs that resumed the same interrupt, and did not finish.
-      const messages = summarize ? [] : await steps.completed(await readMessages(nodes, heldRun, run));
-      const { metadata = {} } = run.metadata
-        ? run
-        : await readRun(nodes, run.runId, { signal: heldRun.signal, patienceMs: Infinity });
-      const inputs = await inputsOf(nodes, heldRun, input, declared);
-      heldRun.signal.throwIfAborted();
-      return Object.assign(inputs, {
-        // `ask` has written the first event, RUN_STARTED. Any further event is from an earlier host.
-        takenOver: tailAtClaim > 1,
-        messages,
-        metadata,
-        agent: run.agent,
-        // `inProgram` removes the tenant's prefix from an id of the cluster.
-        callerRunId: this.#log._tenant.inProgram(run.callerRunId),
-        callerStatus: run.callerStatus,
-      });
-    });
-    const outcome = await done;
-    const callOnEnd = async () => onEnd?.({ runId, threadId, ...outcome });
-    callOnEnd().catch((error) => console.error("runlog: onEnd failed:", error));
-    if (!onEnd) printFailure(runId, outcome);
-  }
 }
 
 /**
- * Prints the error of a run that has failed, or that this host has released because of an error. The run's events
- * may not have the text of the error, so without `onEnd` nobody would see it.
- * @param {string} runId
- * @param {Outcome} outcome
+ * Returns how long a claim may wait for a run. The runs in progress can end during the claim, so the wait is limited to
+ * `idleMs` even if the host is busy now.
+ * @param {number} idleMs
+ * @param {number} untilIdleMs what is left of the idle time. It is Infinity while runs are in progress
  */
-function printFailure(runId, { status, error }) {
-  if (!error || (status !== "released" && status !== "failed")) return;
-  const wasGivenBack = hasCode(error, "steps_diverged") && status === "released";
-  const what = wasGivenBack ? `this host gives run ${runId} back` : `run ${runId} failed`;
-  console.error(`runlog: ${what}:`, error);
-}
+const claimWaitMs = (idleMs, untilIdleMs) =>
+  Math.ceil(Math.min(maxClaimWaitMs, untilIdleMs, Math.max(idleMs, minBusyClaimWaitMs)));

@@ -1,0 +1,154 @@
+// Replays one open run with new code, for `check`, and reports where the code no longer fits the run's step records.
+//
+// The agent is executed as it would be on the run's next host. But this host has no lease, its appends are dropped, and
+// no new step begins. The replay is stopped when the agent has called all recorded steps.
+import { AppendBatcher } from "../cluster/append-batching.js";
+import { readInput, readMessages } from "../cluster/run-history.js";
+import { runPath } from "../cluster/api-paths.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { Clock } from "../lease/clock.js";
+import { ConcurrencySlots } from "../lease/concurrency-slots.js";
+import { HeldRun } from "../lease/held-run.js";
+import { reorderedText } from "../records/same-name-warning.js";
+import { textOf } from "../steps/errors.js";
+import { inputsOf } from "./run-input.js";
+/** @import { Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
+
+/**
+ * @typedef {Checked["diverged"][number]} Problem
+ * @typedef {Object} ReplayResult
+ * @property {Problem} [diverged] the first recorded step that the agent has not called
+ * @property {Problem} [reordered] a step that the agent has called too early, among several with the same name
+ */
+
+/**
+ * A replay gives the agent as long to call a step as earlier hosts have needed. That time includes their sleeps, so it
+ * is limited to this.
+ */
+const earlierMs = 10_000;
+/** How long an agent may stay in code outside steps before the end of the records. */
+const maxIdleMs = 30_000;
+/** How often the replay is checked for its end. */
+const pollMs = 100;
+
+/**
+ * Replays one run, and returns what keeps the agent from continuing it. It returns undefined if it skips the run, and
+ * rejects if it cannot read the run.
+ * @param {Client} log
+ * @param {(context: any) => unknown} agent
+ * @param {RunInfo} run
+ * @param {{ signal: AbortSignal, declared: boolean }} options
+ * @param {() => void} onCall is called when the run has been read, just before the agent
+ * @returns {Promise<ReplayResult | undefined>}
+ */
+export async function replayReadOnly(log, agent, run, { signal, declared }, onCall) {
+  if (run.tail === 0) return undefined;
+  const { _nodes: nodes, _tenant: tenant } = log;
+  const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
+  const heldRun = new ReadOnlyRun(nodes, { ...run, createdBy });
+  /**
+   * Set when the agent is called.
+   * @type {Steps | undefined}
+   */
+  let replayedSteps;
+  /** @type {Timer | undefined} */
+  let timer;
+
+  const readContext = async (/** @type {Steps} */ steps) => {
+    // Skip a run without step records. Its agent may return events, and would then do real work.
+    if (!steps.used) throw new RunlogError("released", "the run has no steps");
+    const [input = {}, messages] = await Promise.all([readInput(nodes, heldRun), readMessages(nodes, heldRun)]);
+    const inputs = await inputsOf(nodes, heldRun, input, declared);
+    const context = {
+      takenOver: true,
+      messages: await steps.completed(messages),
+      callerRunId: tenant.inProgram(run.callerRunId),
+      callerStatus: run.callerStatus,
+    };
+    timer = stopAtEndOfRecords(heldRun, steps);
+    replayedSteps = steps;
+    onCall();
+    return Object.assign(inputs, context);
+  };
+
+  const { runId, done } = log._start(heldRun, agent, { signal }, readContext);
+  const { error } = await done.finally(() => clearInterval(timer));
+  if (replayedSteps) return problemsOf(runId, run, replayedSteps, error);
+  const isSkipped = !error || hasCode(error, "released", "run_not_found", "run_deleted");
+  return isSkipped ? undefined : Promise.reject(error);
+}
+
+/**
+ * Stops the run when the agent has called all recorded steps, or its time is over. The caller clears the interval.
+ * @param {HeldRun} heldRun
+ * @param {Steps} steps
+ */
+function stopAtEndOfRecords(heldRun, steps) {
+  const deadline = performance.now() + maxIdleMs;
+  return setInterval(() => {
+    const hasCalledAllSteps = steps.missing === undefined;
+    if (hasCalledAllSteps || performance.now() > deadline)
+      heldRun.stop(new RunlogError("released", "the check is over"));
+  }, pollMs);
+}
+
+/**
+ * @param {string} runId as the program knows it
+ * @param {RunInfo} run
+ * @param {Steps} steps after the replay
+ * @param {unknown} error with which the replay has ended
+ * @returns {ReplayResult}
+ */
+function problemsOf(runId, run, { missing, reordered }, error) {
+  // A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
+  const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held";
+  return {
+    diverged: missing && !toolStillRuns ? { runId, step: missing, message: messageOf(missing, error) } : undefined,
+    reordered: reordered ? { runId, step: reordered, message: reorderedText(reordered) } : undefined,
+  };
+}
+
+/**
+ * Returns the message for a recorded step that the agent has not called.
+ * @param {string} step
+ * @param {unknown} error
+ */
+function messageOf(step, error) {
+  if (hasCode(error, "steps_diverged", "context_lost")) return error.message;
+  if (error === undefined) return `The agent has not called the step ${step} within ${maxIdleMs / 1000} s.`;
+  return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
+}
+
+/** Stands for the held run of the next host. It has no lease, and discards all writes. */
+class ReadOnlyRun extends HeldRun {
+  /**
+   * @param {Nodes} nodes
+   * @param {RunInfo} run
+   */
+  constructor(nodes, run) {
+    const slot = new ConcurrencySlots(1, { onFree() {}, onLack() {} }).assign();
+    // `blank: false` makes the host read the step records, and `limited: false` says that there is no limit's slot.
+    const claim = { seat: slot, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
+    super(nodes, new AppendBatcher(nodes), {
+      ...run,
+      holder: "check",
+      epoch: Math.max(run.epoch, 1) + 1,
+      leaseMs: 0,
+      takeoverMs: 0,
+      askedAt: 0,
+      claim,
+    });
+    // With `onlyReads`, the execution stops at the first step that has no record, instead of running it.
+    this.test = { earlierMs, onlyReads: true };
+  }
+
+  async append() {
+    return { tail: this.tail, exact: true };
+  }
+
+  async appendWhole() {}
+
+  async appendLast() {}
+
+  async release() {}
+}

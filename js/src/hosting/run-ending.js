@@ -1,0 +1,140 @@
+// Ends a run whose agent has returned or thrown: waits for its open steps, and appends the terminal event.
+//
+// That is RUN_FINISHED or RUN_ERROR. All readers see this event. So what only hosts may see, such as a child's result or
+// the details of an exception, goes into a step record just before it.
+import { isSource } from "../event-sources/source-iteration.js";
+import { stepRecord } from "../events.js";
+import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
+import { isRefusedEvent } from "../lease/held-run-errors.js";
+import { unlessAborted } from "../platform/timers.js";
+import { agentFailureOf } from "../records/failures.js";
+import { errorEvent } from "../records/terminal-event.js";
+/** @import { HeldRun, Outcome, Steps } from "../types.js" */
+
+/**
+ * Ends the run of an agent that uses steps, after the last of them.
+ * @param {HeldRun} heldRun
+ * @param {Steps} steps
+ * @param {Promise<unknown>} agentResult
+ * @param {boolean | undefined} publishesResult whether RUN_FINISHED gets what the agent returns
+ * @returns {Promise<Outcome>}
+ */
+export async function endRunWithSteps(heldRun, steps, agentResult, publishesResult) {
+  try {
+    const hasReturned = await agentResult.then(
+      () => true,
+      () => false,
+    );
+    const finished = await unlessAborted(steps.finish(hasReturned), heldRun.signal);
+    const result = await agentResult;
+    if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
+    const status = statusOf(finished);
+    const resultAsJson = storesResult(heldRun, status, publishesResult) ? await steps.answerOf(result) : undefined;
+    const events = checkOneAppend(lastEventsOf(finished, resultAsJson, publishesResult).map(serializeEvent));
+    if (steps.hasFunctions) await awaitFunctions(heldRun, steps, status);
+    await heldRun.appendWhole(events);
+    return { status, tail: heldRun.tail, ...(result !== undefined && { result }) };
+  } catch (error) {
+    heldRun.signal.throwIfAborted();
+    // If this host's code does not fit the run's records, `giveBack` leaves the run to a host whose code may fit.
+    if (await steps.giveBack()) return { status: "released", tail: heldRun.tail, error };
+    if (steps.hasFunctions) await awaitFunctions(heldRun, steps, "failed");
+    // The exception goes into a step record only if the cluster hides such records from readers.
+    return failRun(heldRun, error, errorEvent(error, steps.usage), steps.hidesRecords);
+  }
+}
+
+/**
+ * Reports whether the log gets the agent's result: for its readers, or for the run that has called this one.
+ * @param {HeldRun} heldRun
+ * @param {Outcome["status"]} status
+ * @param {boolean | undefined} publishesResult
+ */
+function storesResult(heldRun, status, publishesResult) {
+  const isChild = Boolean(heldRun.claim?.callerRunId);
+  return (isChild || publishesResult) && status === "completed";
+}
+
+/**
+ * Returns the events of the last append. A result that is not published goes into a step record, for the caller.
+ * @param {object} finished the RUN_FINISHED
+ * @param {unknown} result undefined if the log does not get it
+ * @param {boolean | undefined} publishesResult
+ * @returns {object[]}
+ */
+function lastEventsOf(finished, result, publishesResult) {
+  if (publishesResult) return [{ ...finished, result }];
+  if (result === undefined) return [finished];
+  return [stepRecord({ returned: result }), finished];
+}
+
+/**
+ * The function of a step that has timed out can still be running. This resolves when the run may nevertheless end with
+ * a status. It rejects if the work stops meanwhile.
+ * @param {HeldRun} heldRun it can be from an older copy of this package
+ * @param {Steps} steps
+ * @param {Outcome["status"]} status
+ */
+async function awaitFunctions(heldRun, steps, status) {
+  await heldRun.awaitFunctionsBefore?.(status, steps.functionsReturned());
+  heldRun.signal.throwIfAborted();
+}
+
+/**
+ * Returns what became of a run that ended with this event.
+ * @param {any} end
+ * @returns {Outcome["status"]}
+ */
+export function statusOf(end) {
+  if (end.type === "RUN_ERROR") return "failed";
+  const outcome = end.outcome?.type;
+  if (outcome === "interrupt") return "waiting";
+  return outcome === "cancelled" ? "cancelled" : "completed";
+}
+
+/**
+ * Ends a run with RUN_ERROR.
+ * @param {HeldRun} heldRun
+ * @param {any} error
+ * @param {object} [end] the RUN_ERROR. By default, it has the message of the error
+ * @param {boolean} [withCause] whether a step record with the exception precedes it
+ * @returns {Promise<Outcome>}
+ */
+export async function failRun(heldRun, error, end, withCause = heldRun.served) {
+  const { runId, threadId } = heldRun;
+  const events = [end ?? runErrorOf(error)];
+  if (heldRun.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
+  const storesCause = withCause && !heldRun.replays;
+  const isStored =
+    storesCause && (await appendUnlessRefused(heldRun, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))));
+  if (!isStored) {
+    await heldRun.append(events.map(serializeEvent));
+    await heldRun.flush();
+  }
+  return { status: "failed", tail: heldRun.tail, error };
+}
+
+/**
+ * @param {any} error
+ * @returns {object}
+ */
+function runErrorOf(error) {
+  const code = error?.code;
+  return {
+    type: "RUN_ERROR",
+    message: String(error?.message || error || "the agent failed"),
+    ...(typeof code === "string" && { code }),
+  };
+}
+
+/**
+ * Appends events, and reports false if they are rejected because of their content.
+ * @param {HeldRun} heldRun
+ * @param {object[]} events
+ */
+const appendUnlessRefused = (heldRun, events) =>
+  heldRun.appendWhole(events.map(serializeEvent)).then(
+    () => true,
+    (error) => (isRefusedEvent(error) ? false : Promise.reject(error)),
+  );
+
