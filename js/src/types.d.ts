@@ -26,7 +26,7 @@ export type { Clock } from "./lease/clock.js";
 export type { Format, Piece } from "./models/api-format.js";
 export type { ModelRequest } from "./models/request-recognition.js";
 export type { Note, Usage } from "./records/terminal-event.js";
-export type { Finished } from "./records/step-history.js";
+export type { Finished } from "./records/step-record.js";
 export type { Attempt } from "./steps/attempt.js";
 export type { Outbox } from "./steps/append-queue.js";
 export type { Task } from "./steps/step-call.js";

@@ -14,7 +14,7 @@ const contextOf = (object) => Object.assign(new ChangeTracker(), { objects: { ob
  */
 function overlapping(context, next, prefix) {
   const object = /** @type {{ count?: number, items?: string[] }} */ (context.objects.object);
-  /** @type {import("../src/records/step-history.js").Finished[]} */
+  /** @type {import("../src/records/step-record.js").Finished[]} */
   const records = [];
   const tools = [1, 2, 3].map(function* (n) {
     const step = prefix + n;
@@ -41,7 +41,7 @@ it("a later run restores the changes in the order in which the tools have ended,
   for (let seed = 1; seed <= 200; seed++) {
     const next = random(seed);
     const [first, second, third] = [contextOf({}), contextOf({}), contextOf({})];
-    const byName = (/** @type {import("../src/records/step-history.js").Finished[]} */ all) =>
+    const byName = (/** @type {import("../src/records/step-record.js").Finished[]} */ all) =>
       [...all].sort((a, b) => b.step.localeCompare(a.step));
     const records = overlapping(first, next, "a");
     second.restoreEarlier(byName(records));

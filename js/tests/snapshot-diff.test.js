@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { NotData, apply, changesBetween, snapshot } from "../src/context/snapshot-diff.js";
+import { apply } from "../src/context/apply-change.js";
+import { NotData } from "../src/context/context-codec.js";
+import { snapshot } from "../src/context/snapshot.js";
+import { changesBetween } from "../src/context/snapshot-diff.js";
 import { random } from "./stage.js";
 
 /**

@@ -4,15 +4,23 @@
 //
 // Parallel steps share the context, so the changes that one step stores can include changes of the other steps.
 import { RunlogError } from "../errors.js";
-import { NotData, apply, changesBetween, snapshot } from "./snapshot-diff.js";
+import { apply } from "./apply-change.js";
+import { NotData } from "./context-codec.js";
+import { snapshot } from "./snapshot.js";
+import { changesBetween } from "./snapshot-diff.js";
 /** @import { Change } from "./snapshot-diff.js" */
 
 /**
- * @typedef {import("./snapshot-diff.js").Snapshot & { number: number }} Snapshot a later snapshot has a higher `number`
+ * @typedef {import("./snapshot.js").Snapshot & { number: number }} Snapshot a later snapshot has a higher `number`
  * @typedef {Object} Changed the field `context` of a step record
  * @property {Change[]} [changes] absent if they cannot be stored
  * @property {string[]} [beside] the parallel steps that were still running, and that run again after a crash
  * @property {number} [version] counts the steps that have changed the context, in the order of their ends
+ * @typedef {Object} RunningStep
+ * @property {string} name
+ * @property {boolean} repeat whether the step runs again if its host dies
+ * @property {Snapshot[]} baselines the snapshots with which its end is compared: the one from its start, and one from
+ *   the end of each parallel step that has changed the context since then
  * @typedef {{ context: ChangeTracker, tool: string }} Watch the tracker for a step, and the tool that the step is in
  */
 
@@ -21,11 +29,7 @@ const maxChars = 300_000;
 
 /** Watches the context objects of one agent loop. */
 export class ChangeTracker {
-  /**
-   * The running steps, by name. `states` has the snapshots with which the step's end is compared: the one from its
-   * start, and one from the end of each parallel step that has changed the context since then.
-   * @type {Map<string, { repeat: boolean, states: Snapshot[] }>}
-   */
+  /** @type {Map<string, RunningStep>} */
   #running = new Map();
   #snapshotCount = 0;
   /** The highest `version` of a record so far. */
@@ -42,13 +46,13 @@ export class ChangeTracker {
    * @param {boolean} repeat whether the step runs again if its host dies
    */
   begin(name, repeat) {
-    this.#running.set(name, { repeat, states: [this.#snapshot()] });
+    this.#running.set(name, { name, repeat, baselines: [this.#snapshot()] });
   }
 
   /**
    * Returns what has changed while the function ran.
    *   1. Compare the step's own snapshots with the present. If nothing has changed, stop.
-   *   2. If parallel steps still run (`others`), compare their snapshots with the present, too.
+   *   2. If parallel steps still run, compare their snapshots with the present, too.
    *   3. Give those steps the present snapshot, so that they notice if they undo a change of this step.
    *
    * For example, step A sets `cart = {}`. Then B begins, sets `cart.item = 1`, and ends while A still runs. B's own
@@ -59,23 +63,25 @@ export class ChangeTracker {
    * @returns {Changed | undefined}
    */
   end(name) {
-    const { states = [] } = this.#running.get(name) ?? {};
+    const { baselines = [] } = this.#running.get(name) ?? {};
     this.#running.delete(name);
     const now = this.#snapshot();
-    let changes = storableChanges(states, now);
+    let changes = storableChanges(baselines, now);
     if (changes?.length === 0) return undefined;
-    // Ignore the steps around this one. After a takeover they run again, and make their changes before they get here.
-    const others = [...this.#running].filter(([other]) => !name.startsWith(`${other}/`));
-    // This step's changes can depend on earlier changes of the parallel steps, which no record has yet. So compare with
-    // the snapshots of those steps, too.
-    if (others.length > 0) {
-      const allStates = new Set([...states, ...others.flatMap(([, other]) => other.states)]);
-      const oldestFirst = [...allStates].sort((a, b) => a.number - b.number);
-      changes = storableChanges(oldestFirst, now);
-    }
-    for (const [, other] of others) other.states.push(now);
-    const beside = others.filter(([, { repeat }]) => repeat).map(([other]) => other);
+    const parallelSteps = this.#stepsBeside(name);
+    if (parallelSteps.length > 0) changes = storableChanges(allBaselines(baselines, parallelSteps), now);
+    for (const step of parallelSteps) step.baselines.push(now);
+    const beside = parallelSteps.filter((step) => step.repeat).map((step) => step.name);
     return { changes, beside: beside.length > 0 ? beside : undefined, version: ++this.#version };
+  }
+
+  /**
+   * Returns the running steps, without those that contain the named step. After a takeover, those run again, and make
+   * their changes before they get to it.
+   * @param {string} name
+   */
+  #stepsBeside(name) {
+    return [...this.#running.values()].filter((step) => !name.startsWith(`${step.name}/`));
   }
 
   /**
@@ -107,7 +113,7 @@ export class ChangeTracker {
   /**
    * Applies the changes of the tools that this run skips because an earlier run has finished them. It throws if it
    * cannot.
-   * @param {import("../records/step-history.js").Finished[]} records
+   * @param {import("../records/step-record.js").Finished[]} records
    */
   restoreEarlier(records) {
     const byVersion = [...records].sort((a, b) => (a.context?.version ?? 0) - (b.context?.version ?? 0));
@@ -122,6 +128,17 @@ export class ChangeTracker {
     const levels = 2; // `objects`, and each context object in it
     return { ...snapshot(this.objects, levels), number: ++this.#snapshotCount };
   }
+}
+
+/**
+ * Returns the baselines of a step and of its parallel steps, the oldest first. The step's changes can depend on earlier
+ * changes of those steps, which no record has yet.
+ * @param {Snapshot[]} baselines
+ * @param {RunningStep[]} parallelSteps
+ */
+function allBaselines(baselines, parallelSteps) {
+  const distinct = new Set([...baselines, ...parallelSteps.flatMap((step) => step.baselines)]);
+  return [...distinct].sort((a, b) => a.number - b.number);
 }
 
 /**

@@ -38,7 +38,7 @@ export class RecordedModelCalls {
 
   /**
    * @param {string} prefix what the step names in the scope begin with. It is empty for the agent's scope
-   * @param {import("./replay-order.js").Stored[]} records
+   * @param {import("./recorded-order.js").Stored[]} records
    * @param {Map<string, unknown>} recorded the steps of these records by name, in the order in which they began
    */
   constructor(prefix, records, recorded) {

@@ -6,27 +6,23 @@
 // - *earlier runs*: runs that resumed the same interrupt, and did not finish. Their effects must not be repeated.
 import { epochsPerCycle } from "../lease/held-run.js";
 import { isTransient } from "../cluster/request-failures.js";
-import { runPath, threadPath } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
-import { withdrawal } from "../events.js";
 import { pause } from "../platform/timers.js";
 import { UnfinishedSteps } from "./steps-of-earlier-resumes.js";
 import { usageByModel } from "./terminal-event.js";
-import { StepHistory, attachEvents } from "./step-history.js";
+import { eventsPath, isFirstResume, parseRow, recordsPath } from "./journal-requests.js";
+import { RecordedToolCalls } from "./recorded-tool-calls.js";
+import { StepHistory } from "./step-history.js";
+import { attachEvents } from "./step-record.js";
+import { UnendedMessages } from "./unended-messages.js";
 import { retriedRecords } from "./retry-inherited-records.js";
-/** @import { Finished, HeldRun, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
+/** @import { Finished, HeldRun, Json, Nodes, Usage } from "../types.js" */
 
 /**
  * Reports whether a node rejects step records because it, or another node, has an older version.
  * @param {unknown} error
  */
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
-
-/**
- * Converts a record from an older node, which sends objects, into the row that `#addRow` takes.
- * @param {{ offset: number, epoch: number, time: number, event: any }} envelope
- */
-const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.event];
 
 /** Reads what the earlier hosts of a run have left in the log. */
 export class Journal {
@@ -44,11 +40,6 @@ export class Journal {
   #complete = false;
   /** Whether this host has seen the run's input, so that `resumes` is reliable. */
   #knowsInput;
-  /**
-   * The ids of the tool calls that have their result in a retried run.
-   * @type {Set<string>}
-   */
-  #retriedResults = new Set();
   /** How many serverless invocations have cut the run off since its last finished step. */
   cutOffs = 0;
   /** Whether the cluster has step records. */
@@ -61,21 +52,7 @@ export class Journal {
   past = new StepHistory();
   /** The steps of the earlier runs. */
   earlier = new UnfinishedSteps([]);
-  /**
-   * The ids of the tool calls that this run or a retried run has made.
-   * @type {Set<string>}
-   */
-  calls = new Set();
-  /**
-   * The ids in `calls` that have no result. The durable fetch and its tools keep this set current.
-   * @type {Set<string>}
-   */
-  callsWithoutResult = new Set();
-  /**
-   * The TOOL_CALL_RESULTs that this run has stored for tool calls of other runs, by tool call id.
-   * @type {Map<string, Json>}
-   */
-  results = new Map();
+  toolCalls = new RecordedToolCalls();
   /**
    * The tokens of all attempts of this run, on all its hosts.
    * @type {Usage[]}
@@ -107,7 +84,10 @@ export class Journal {
     // takeover, only the RUN_STARTED in the log tells the input.
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
     // A `blank` claim says that there are no records to read.
-    if (!again && heldRun.claim?.blank) this.clusterHasRecords = this.#complete = true;
+    if (!again && heldRun.claim?.blank) {
+      this.clusterHasRecords = true;
+      this.#complete = true;
+    }
   }
 
   /** Whether the run resumes an interrupt, or has an input that this host does not know. */
@@ -143,7 +123,7 @@ export class Journal {
   async read() {
     for (let tries = 1; !this.#complete; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
-      this.#complete ||= await this.#isFirstResume();
+      this.#complete ||= await isFirstResume(this.#nodes, this.#heldRun);
       if (this.#complete) break;
       // This node has an older version, and does not know the steps of earlier runs. Try another node.
       this.#nodes.next();
@@ -153,10 +133,8 @@ export class Journal {
     // The first event is RUN_STARTED, so a log with one event has nothing to withdraw.
     const needsEvents = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0;
     const withdrawals = needsEvents ? await this.#readEvents() : [];
-    // Take over the tool results of the earlier runs, unless this run or a retried run has stored them already.
-    const isUnstored = (/** @type {Json} */ { toolCallId }) =>
-      !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
-    return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isUnstored)];
+    const earlierResults = this.earlier.results.map(({ event }) => event);
+    return [...withdrawals, ...earlierResults.filter(({ toolCallId }) => !this.toolCalls.hasStoredResult(toolCallId))];
   }
 
   /** Returns the step history with all that this host has stored since it began. */
@@ -167,51 +145,26 @@ export class Journal {
   }
 
   /**
-   * Reports whether the run directly follows the run whose interrupts it resumes. Then there are no earlier runs to
-   * read.
-   */
-  async #isFirstResume() {
-    const { runId, threadId, signal } = this.#heldRun;
-    /** @type {Thread} */
-    const { runs, interrupts } = await this.#nodes.json(
-      threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
-      { signal, patienceMs: Infinity },
-    );
-    const [newestRun, previousRun] = runs;
-    if (newestRun?.runId !== runId) return false;
-    // In an entry, `runId` is the run that has raised the interrupt, and `byRunId` the run that resumes it.
-    return interrupts.every((entry) => entry.byRunId !== runId || entry.runId === previousRun?.runId);
-  }
-
-  /**
    * Fetches all pages of step records, and indexes them.
    * @param {(failure: import("../errors.js").RunlogError) => boolean} repeat says which failed requests are retried
    */
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#heldRun;
-    // The node can join a start record with its outcome into one row. A read-only check needs them apart, because it
-    // stops at `tail`, which can lie between the two.
+    // A read-only check stops at `tail`, which can lie between a start record and its outcome.
     const joined = !test?.onlyReads;
-    const query = `limit=10000&rows=true&joined=${joined}&consistency=linearizable`;
     const pages = [];
-    let start = "from=0&earlier=true&retried=true";
-    for (;;) {
-      const path = runPath(runId, `/records?${start}&${query}`);
-      /** @type {any} */
-      const page = await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity });
+    /** @type {any} */
+    let page;
+    do {
+      page = await this.#nodes.json(recordsPath(runId, page?.next, joined), { signal, repeat, patienceMs: Infinity });
       pages.push(page);
       if (pages.length === 1) this.firstPageAt = performance.now();
-      const hasMore = page.next < page.tail;
-      if (!hasMore) break;
-      start = `from=${page.next}`;
-    }
+    } while (page.next < page.tail);
     if (this.#complete) return; // another read was faster
-    const [{ earlier, ...first }] = pages;
+
+    const [{ earlier }] = pages;
     // `read` can call this method several times. Only the first successful call adds the run's own records.
-    if (!this.clusterHasRecords) {
-      this.#addRetried(first);
-      for (const { records } of pages) for (const row of records) this.#addRow(Array.isArray(row) ? row : rowOf(row));
-    }
+    if (!this.clusterHasRecords) this.#addPages(pages);
     this.earlier = new UnfinishedSteps(earlier ?? []);
     this.clusterHasRecords = true;
     // The node finds the earlier runs by the decisions in RUN_STARTED. So the list counts only if the log had that
@@ -220,97 +173,84 @@ export class Journal {
   }
 
   /**
-   * Adds what the failed runs before a retry have done.
-   * @param {{ retried?: import("./retry-inherited-records.js").Retried[], retriedCalls?: string[], retriedResults?:
-   *   string[] }}
-   *   page
+   * Adds what the retried runs have done, and then the records of this run.
+   * @param {any[]} pages
    */
-  #addRetried({ retried, retriedCalls, retriedResults }) {
+  #addPages(pages) {
+    const [{ retried, retriedCalls, retriedResults }] = pages;
     for (const stored of retriedRecords(retried ?? [])) if (this.past.add(stored)) this.hasRecords = true;
-    for (const id of retriedCalls ?? []) this.calls.add(id);
-    this.#retriedResults = new Set(retriedResults);
-    for (const id of this.calls) if (!this.#retriedResults.has(id)) this.callsWithoutResult.add(id);
+    this.toolCalls.addRetried(retriedCalls, retriedResults);
+    for (const { records } of pages) for (const row of records) this.#addRecord(parseRow(row));
+  }
+
+  /** @param {ReturnType<typeof parseRow>} row */
+  #addRecord({ offset, stored }) {
+    // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
+    if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
+    const { record } = stored;
+    this.#addRunFacts(record);
+    const isRelease = record.released === true;
+    if (isRelease) {
+      this.#leasesWithoutTakeover++;
+    } else {
+      const isAboutStep = this.past.add(stored);
+      if (!isAboutStep) return;
+    }
+    this.hasRecords = true;
+    if (typeof record.step === "string") this.#addOutcome(offset, stored);
   }
 
   /**
-   * Adds one record. A row is `[offset, epoch, time, record]`. If the node has joined a start record with its outcome,
-   * a fifth item has the time between the two.
-   * @param {any[]} row
+   * Adds what a record says about the whole run.
+   * @param {Json} record
    */
-  #addRow(row) {
-    const offset = row[0];
-    const epoch = row[1];
-    const record = row[3] ?? {};
-    const joined = row.length > 4;
-    const time = joined ? row[2] - row[4] : row[2];
-    // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
-    if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
-    this.addUsage(record.usage);
-    // `told` marks a record of model instructions, and `shown` has the key of `Steps.storeOnce`.
-    if (record.told && typeof record.instructions === "string") this.storedInstructions.add(record.digest);
-    if (record.shown) this.storedOnce.add(record.shown);
-    // `cutOff` marks the end of a serverless invocation, and `released` a host that has released the run on purpose.
-    // `past.add` reports false for any other record that is not about a step.
-    if (record.cutOff === true) this.cutOffs++;
-    if (record.released === true) this.#leasesWithoutTakeover++;
-    else if (!this.past.add({ record, epoch, time, joined })) return;
-    this.hasRecords = true;
-    // The rest concerns only outcomes. A tool's outcome (`result`) refers to the one event before it, and another
-    // outcome to `emitted` events.
-    if (typeof record.step !== "string") return;
+  #addRunFacts({ usage, told: hasInstructions, instructions, digest, shown: storeOnceKey, cutOff }) {
+    this.addUsage(usage);
+    if (hasInstructions && typeof instructions === "string") this.storedInstructions.add(digest);
+    if (storeOnceKey) this.storedOnce.add(storeOnceKey);
+    if (cutOff === true) this.cutOffs++;
+  }
+
+  /**
+   * @param {number} offset
+   * @param {import("./step-record.js").Stored} outcome
+   */
+  #addOutcome(offset, { record, epoch }) {
     const referredEvents = record.result ? 1 : (record.emitted ?? 0);
     for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
-    // An interrupted step is not progress.
     if (record.interrupted) return;
-    // A step has finished, so the counts of takeovers and cut-offs start again.
-    // The remainder of the epoch is the number of the lease under which the record was written.
-    this.#leasesWithoutTakeover = epoch % epochsPerCycle;
+    // The run has made progress, so the counts of takeovers and cut-offs start again.
+    const leaseNumber = epoch % epochsPerCycle;
+    this.#leasesWithoutTakeover = leaseNumber;
     this.cutOffs = 0;
   }
 
   /** Reads the events of the run, and returns the withdrawals of the messages and calls that have no end. */
   async #readEvents() {
     const { runId, signal, tail } = this.#heldRun;
-    /** @type {Map<string, ReturnType<typeof withdrawal>>} */
-    const open = new Map();
+    const unended = new UnendedMessages();
     for (let from = 0; from < tail;) {
-      const { events, next } = await this.#nodes.json(
-        runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`),
-        { signal, patienceMs: Infinity },
-      );
+      const { events, next } = await this.#nodes.json(eventsPath(runId, from, tail), { signal, patienceMs: Infinity });
       from = next ?? (events.at(-1)?.offset ?? from - 1) + 1; // an older node leaves nothing out
       for (const { offset, event } of events) {
-        const record = this.#referring.get(offset);
-        if (record) attachEvents(record, [event]);
-        this.#trackEvent(event);
-        // Track which messages and tool calls are open. TEXT_MESSAGE_START gives `message` TEXT and `edge` START.
-        // TOOL_CALL_END gives no `message`, and `edge` END.
-        const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
-        if (!edge) continue;
-        const kind = /** @type {Kind | undefined} */ (message) ?? "CALL";
-        const id = message ? event.messageId : event.toolCallId;
-        if (edge === "START") open.set(`${kind} ${id}`, withdrawal(kind, id));
-        else open.delete(`${kind} ${id}`);
+        this.#addEvent(offset, event);
+        unended.add(event);
       }
     }
-    return [...open.values()];
+    return unended.withdrawals();
   }
 
   /**
-   * Records what an event says about the run's input and its tool calls.
+   * @param {number} offset
    * @param {Json} event
    */
-  #trackEvent(event) {
-    const { type, toolCallId } = event;
-    if (type === "RUN_STARTED") {
+  #addEvent(offset, event) {
+    const record = this.#referring.get(offset);
+    if (record) attachEvents(record, [event]);
+    if (event.type === "RUN_STARTED") {
       this.resumes = event.input?.resume?.length > 0;
       this.#knowsInput = true;
-    } else if (type === "TOOL_CALL_START") {
-      this.calls.add(toolCallId);
-      this.callsWithoutResult.add(toolCallId);
-    } else if (type === "TOOL_CALL_RESULT") {
-      this.callsWithoutResult.delete(toolCallId);
-      if (!this.calls.has(toolCallId)) this.results.set(toolCallId, event);
     }
+    this.toolCalls.addEvent(event);
   }
 }

@@ -8,33 +8,14 @@
 //
 // The step machinery calls `call` when the code calls a step. For the result, it calls `stored` if an earlier host has
 // stored it, or `live` if this host has just done so.
-import { RunlogError } from "../errors.js";
-import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
-import { SameNameOrder, withoutNumber } from "./same-name-warning.js";
-import { OptionalResults } from "./retry-optional-results.js";
+import { afterTurn, quickTurns } from "../platform/timers.js";
 import { RecordedModelCalls, isModelCall } from "./dropped-model-calls.js";
+import { MissingCallTimer } from "./missing-call-timer.js";
+import { makeCallbackStepsOptional, recordedOrderOf } from "./recorded-order.js";
+import { OptionalResults } from "./retry-optional-results.js";
+import { SameNameOrder } from "./same-name-warning.js";
+/** @import { Entry, Recorded, Stored } from "./recorded-order.js" */
 
-/**
- * @typedef {Object} Stored a step record of the scope
- * @property {{ begin?: string, step?: string, seen?: number, ms?: number, dropped?: string[] }} record
- * @property {number} epoch
- * @property {number} time
- * @typedef {Object} Recorded a step that an earlier host has called
- * @property {string} name
- * @property {number} ms how long that host had been in the scope when it called the step
- * @property {boolean} hasResult
- * @property {boolean} called this host has called it
- * @property {boolean} passed the replay has passed its result
- * @property {boolean} optional this host need not call it, because it may come from a callback of a streaming step
- * @property {number} at the index of its call among the entries
- * @typedef {{ isCall: boolean, step: Recorded, seen: number }} Entry a call or a result. `seen` is the number of
- *   results that the code had got before it
- */
-
-/** How much longer than an earlier host this one may need for a call. */
-const graceMs = 10_000;
-/** The grace period in a test, which should fail quickly. */
-const testGraceMs = 2000;
 /** Only a replay with more entries uses `quickTurns`. A shorter one would leave most of those turns unused. */
 const manyEntries = 32;
 
@@ -42,22 +23,34 @@ const manyEntries = 32;
  * Hands the results of one scope to its code, in the recorded order. New steps wait until the stored results are used.
  */
 export class ReplayOrder {
-  /** The recorded calls and results, in order. */
-  #entries;
-  /** The index of the first entry that the replay has not passed. */
-  #at = 0;
-  /** The recorded steps, by name. */
-  #recorded;
-  #halt;
   #scope;
-  #mayOmit;
-  #test;
+  #halt;
   #entered;
+  #mayOmit;
   #onReplayed;
+
+  // What the earlier hosts have done.
+  #entries;
+  #stepsByName;
+
+  // How far the replay has come.
+  #replaying;
+  /** The index of the first entry that the replay has not passed. */
+  #position = 0;
+  /** Whether the result at `#position` waits for its turn of the event loop. */
+  #isResultScheduled = false;
+  #missingCallTimer;
+  /**
+   * Set when the first step waits for the replay.
+   * @type {(() => void) | undefined}
+   */
+  #endReplay;
+
+  // The steps of this host.
+  /** The number of calls that wait for their result. */
+  #openCalls = 0;
   /** The number of results that were handed over. */
   #seen = 0;
-  /** The number of calls that wait for their result. */
-  #open = 0;
   /**
    * The callbacks that wait for the stored result of a step. Those under a symbol wait for the end of the replay.
    * @type {Map<Recorded | symbol, () => void>}
@@ -68,24 +61,10 @@ export class ReplayOrder {
    * @type {Promise<void> | undefined}
    */
   #lastHandOver;
-  /** Whether there are recorded entries, and the replay has not ended. */
-  #replaying;
-  /**
-   * Ends the replay. It is set when the first step waits.
-   * @type {(() => void) | undefined}
-   */
-  #end;
-  /** Whether the next result waits for its turn. */
-  #pausing = false;
-  /**
-   * The time limit for the next call.
-   * @type {ReturnType<typeof setTimeout> | undefined}
-   */
-  #callTimer;
   /** @type {(() => void) | undefined} */
   #quickTurn;
   /** @type {OptionalResults | undefined} */
-  #optional;
+  #optionalResults;
 
   /**
    * @param {Stored[]} records
@@ -100,68 +79,73 @@ export class ReplayOrder {
    */
   constructor(records, { scope, halt, entered, mayOmit, test, onReplayed, onReordered }) {
     this.#scope = scope;
-    [this.#entries, this.#recorded] = entriesOf(records, scope.prefix);
+    const { entries, steps } = recordedOrderOf(records, scope.prefix);
+    this.#entries = entries;
+    this.#stepsByName = steps;
     /** Decides which recorded model calls this host may leave out, because their prompts have changed. */
-    this.replies = new RecordedModelCalls(scope.prefix, records, this.#recorded);
+    this.replies = new RecordedModelCalls(scope.prefix, records, this.#stepsByName);
     /** Detects steps with one name that this host calls in another order. */
-    this.earlyCalls = new SameNameOrder(this.#recorded, onReordered);
+    this.earlyCalls = new SameNameOrder(this.#stepsByName, onReordered);
     this.#replaying = this.#entries.length > 0;
     this.#halt = halt;
     this.#entered = entered;
     this.#mayOmit = mayOmit;
-    this.#test = test;
+    this.#missingCallTimer = new MissingCallTimer(halt, test, () => this.#adviceOnMissingCall());
     this.#onReplayed = onReplayed;
   }
 
   /**
    * Records that this host calls a step. For a new step, it returns the fields of the start record (`begin`): `seen`,
-   * `ms` and `dropped`. It omits `seen` and `ms` if the position and the time of that record imply them.
+   * `ms` and `dropped`. It omits `seen` if no other step is open, because the position of the record then implies it.
    * @param {string} name
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
   call(name, streams) {
-    const isAlone = this.#open === 0 && !this.#replaying;
-    this.#open++;
-    const step = this.#replaying ? this.#recorded.get(name) : undefined;
+    const isAlone = this.#openCalls === 0 && !this.#replaying;
+    this.#openCalls++;
+    const step = this.#replaying ? this.#stepsByName.get(name) : undefined;
     const dropped = this.replies.call(name);
-    // The call is early if the earlier host had got more results when it made this call.
-    const isEarly = step !== undefined && !step.optional && this.#seen < this.#entries[step.at].seen;
-    this.earlyCalls.call(name, isEarly);
-    if (step) {
-      step.called = true;
-      if (streams) this.#makeCallsOptionalDuring(step);
-      this.#advance();
-      return {}; // an earlier host has stored these fields
-    }
+    this.earlyCalls.call(name, step !== undefined && this.#isEarly(step));
+    if (!step) return { seen: isAlone ? undefined : this.#seen, ms: this.#msToStore(), dropped };
+    step.called = true;
+    if (streams) makeCallbackStepsOptional(this.#entries, step);
+    this.#advance();
+    return {}; // an earlier host has stored these fields
+  }
 
-    // The step is new. If no other step is open, the position of its record implies `seen`. The time of the record
-    // implies `ms`, unless this host has spent a second or more in a scope that it has replayed.
+  /**
+   * Reports whether the earlier host had got more results when it called this step.
+   * @param {Recorded} step
+   */
+  #isEarly(step) {
+    return !step.optional && this.#seen < this.#entries[step.at].seen;
+  }
+
+  /** The time of a record implies `ms`, unless this host has spent a second or more in a scope that it has replayed. */
+  #msToStore() {
     const ms = Math.round(performance.now() - this.#entered);
-    return {
-      seen: isAlone ? undefined : this.#seen,
-      ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined,
-      dropped,
-    };
+    return this.#entries.length > 0 && ms >= 1000 ? ms : undefined;
   }
 
   /** Whether this host has not yet repeated all that the earlier hosts have done. */
   get isBehind() {
-    return this.#next !== undefined;
+    return this.#firstUnrepeated !== undefined;
   }
 
   /** Whether no further stored result is handed over before this host has made a recorded call. */
   get isCallDue() {
-    return this.#next?.isCall === true;
+    return this.#firstUnrepeated?.isCall === true;
   }
 
   /** The first entry that this host has not repeated. */
-  get #next() {
-    return this.#replaying ? this.#find(({ isCall, step }) => !(isCall ? step.called : step.passed)) : undefined;
+  get #firstUnrepeated() {
+    if (!this.#replaying) return undefined;
+    return this.#findRequired(({ isCall, step }) => (isCall ? !step.called : !step.passed));
   }
 
   /** The first recorded step that this host must call, and has not called. */
   get missing() {
-    return this.#find(({ step }) => !step.called)?.step.name;
+    return this.#findRequired(({ step }) => !step.called)?.step.name;
   }
 
   /** Resolves when the results so far were handed over. */
@@ -174,7 +158,7 @@ export class ReplayOrder {
    * @param {string} name
    */
   hasCall(name) {
-    return this.#recorded.has(name);
+    return this.#stepsByName.has(name);
   }
 
   /**
@@ -185,14 +169,19 @@ export class ReplayOrder {
    * @param {number} [turn] for an optional result from a retried run: its position among those results
    */
   stored(name, handOver, turn) {
-    const step = this.#recorded.get(name);
-    const reached = () => {
-      this.#open--;
+    const step = this.#stepsByName.get(name);
+    const deliver = () => {
+      this.#openCalls--;
       handOver();
     };
-    if (step?.hasResult && !step.passed && this.#replaying) this.#wait(step, reached);
-    else if (turn === undefined) afterTurn(reached);
-    else (this.#optional ??= new OptionalResults()).add(turn, reached);
+    if (step?.hasResult && !step.passed && this.#replaying) {
+      this.#wait(step, deliver);
+    } else if (turn === undefined) {
+      afterTurn(deliver);
+    } else {
+      this.#optionalResults ??= new OptionalResults();
+      this.#optionalResults.add(turn, deliver);
+    }
   }
 
   /** Resolves when this host has made all recorded calls, and has got all stored results. */
@@ -210,7 +199,7 @@ export class ReplayOrder {
     this.#lastHandOver = new Promise((resolve) => {
       const handOver = () => {
         this.#seen++;
-        this.#open--;
+        this.#openCalls--;
         resolve();
       };
       void before.then(() => afterTurn(handOver));
@@ -222,34 +211,12 @@ export class ReplayOrder {
    * Returns the first wanted entry that lies ahead, and is not optional.
    * @param {(entry: Entry) => boolean} isWanted
    */
-  #find(isWanted) {
-    for (let at = this.#at; at < this.#entries.length; at++) {
+  #findRequired(isWanted) {
+    for (let at = this.#position; at < this.#entries.length; at++) {
       const entry = this.#entries[at];
       if (isWanted(entry) && !this.#isOptional(entry.step)) return entry;
     }
     return undefined;
-  }
-
-  /**
-   * Marks the steps that the callbacks of a streaming step may have called as optional. A stored result does not
-   * stream, so those callbacks do not run on this host.
-   *
-   * These are the steps that were called while the streaming step was open. A slow callback can lag behind the stream,
-   * so later steps with the same names count, too, until the next streaming step with the same name.
-   * @param {Recorded} streaming
-   */
-  #makeCallsOptionalDuring(streaming) {
-    const names = new Set();
-    let ended = false;
-    for (let at = streaming.at + 1; at < this.#entries.length; at++) {
-      const { isCall, step } = this.#entries[at];
-      ended ||= step === streaming;
-      if (!isCall) continue;
-      const name = withoutNumber(step.name);
-      if (ended && name === withoutNumber(streaming.name)) return;
-      if (!ended) names.add(name);
-      if (names.has(name)) step.optional = true;
-    }
   }
 
   /** @param {Recorded} step */
@@ -260,29 +227,29 @@ export class ReplayOrder {
   /**
    * Registers a callback in `#waiting`, and starts the replay if this is the first one.
    * @param {Recorded | symbol} what
-   * @param {() => void} reached
+   * @param {() => void} deliver
    */
-  #wait(what, reached) {
-    this.#waiting.set(what, reached);
-    this.#lastHandOver ??= this.#begin();
+  #wait(what, deliver) {
+    this.#waiting.set(what, deliver);
+    this.#lastHandOver ??= this.#beginReplay();
     this.#advance();
   }
 
   /**
-   * Starts the replay, and sets `#end`.
+   * Starts the replay, and sets `#endReplay`.
    * @returns {Promise<void>} resolves when the replay ends
    */
-  #begin() {
+  #beginReplay() {
     const signals = [this.#halt.signal, this.#scope.signal];
     const advance = () => queueMicrotask(() => this.#advance());
     for (const signal of signals) signal.addEventListener("abort", advance);
     return new Promise((resolve) => {
-      this.#end = () => {
+      this.#endReplay = () => {
         for (const signal of signals) signal.removeEventListener("abort", advance);
         this.#replaying = false;
-        clearTimeout(this.#callTimer);
+        this.#missingCallTimer.stop();
         if (!this.#scope.isStopped) this.#onReplayed?.();
-        for (const reached of this.#waiting.values()) reached();
+        for (const deliver of this.#waiting.values()) deliver();
         this.#waiting.clear();
         resolve();
       };
@@ -291,62 +258,55 @@ export class ReplayOrder {
 
   /** Moves past the calls that this host has made. It stops at a missing call, or schedules the next result. */
   #advance() {
-    if (!this.#replaying || !this.#end || this.#pausing) return;
-    if (this.#scope.isStopped) return this.#end();
-    for (; this.#at < this.#entries.length; this.#at++) {
-      const { isCall, step } = this.#entries[this.#at];
-      if (!isCall) {
-        this.#pausing = true;
-        const isAlone = this.#open === 1 && step.called && step.at === this.#at - 1;
-        if (!isAlone || this.#entries.length <= manyEntries) return afterTurn(this.#handOver);
-        // The only open step cannot race with another one, so a cheaper kind of turn is enough.
-        this.#quickTurn ??= quickTurns(this.#handOver);
-        return this.#quickTurn();
-      }
-      if (!step.called && !this.#isOptional(step)) return this.#setCallTimer(step);
-      if (this.#callTimer) clearTimeout(this.#callTimer);
-      this.#callTimer = undefined;
+    if (!this.#replaying || !this.#endReplay || this.#isResultScheduled) return;
+    if (this.#scope.isStopped) return this.#endReplay();
+    for (; this.#position < this.#entries.length; this.#position++) {
+      const { isCall, step } = this.#entries[this.#position];
+      if (!isCall) return this.#scheduleResult(step);
+      if (!step.called && !this.#isOptional(step)) return this.#waitForCall(step);
+      this.#missingCallTimer.stop();
     }
-    this.#end();
+    this.#endReplay();
   }
 
-  /** Hands over the result at `#at`, and continues the replay. */
+  /**
+   * Limits the time for a call, but only while some step waits for the replay. Otherwise the agent is just busy with
+   * its own code.
+   * @param {Recorded} step
+   */
+  #waitForCall(step) {
+    if (this.#waiting.size > 0) this.#missingCallTimer.start(step);
+  }
+
+  /**
+   * Hands over the result of a step in a later turn of the event loop.
+   * @param {Recorded} step
+   */
+  #scheduleResult(step) {
+    this.#isResultScheduled = true;
+    const isOnlyOpenStep = this.#openCalls === 1 && step.called && step.at === this.#position - 1;
+    if (!isOnlyOpenStep || this.#entries.length <= manyEntries) return afterTurn(this.#handOver);
+    // The only open step cannot race with another one, so a cheaper kind of turn is enough.
+    this.#quickTurn ??= quickTurns(this.#handOver);
+    return this.#quickTurn();
+  }
+
+  /** Hands over the result at `#position`, and continues the replay. */
   #handOver = () => {
     if (!this.#scope.isStopped) {
-      const { step } = this.#entries[this.#at++];
-      const reached = this.#waiting.get(step);
+      const { step } = this.#entries[this.#position++];
+      const deliver = this.#waiting.get(step);
       this.#seen++;
       step.passed = true;
       this.#waiting.delete(step);
-      reached?.();
+      deliver?.();
     }
-    this.#pausing = false;
+    this.#isResultScheduled = false;
     this.#advance();
   };
 
-  /**
-   * Fails the run unless this host calls a recorded step in time. The timer is set only while some step waits for the
-   * replay. Otherwise the agent is just busy with its own code.
-   * @param {Recorded} step
-   */
-  #setCallTimer({ name, ms }) {
-    if (this.#callTimer || this.#waiting.size === 0) return;
-    const giveUp = () =>
-      this.#halt.abort(
-        new RunlogError(
-          "steps_diverged",
-          `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`,
-        ),
-      );
-    const limitMs = this.#test
-      ? Math.min(ms, this.#test.earlierMs) + testGraceMs
-      : Math.min(ms + graceMs, longestTimerMs);
-    this.#callTimer = setTimeout(giveUp, limitMs);
-  }
-
-  /** The advice in the error about a missing call. */
-  get #advice() {
-    const lacksRequest = this.#find(({ step }) => !step.called && isModelCall(step.name));
+  #adviceOnMissingCall() {
+    const lacksRequest = this.#findRequired(({ step }) => !step.called && isModelCall(step.name));
     if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
     // Only the scope of a step's function has an `outer`, which is that step.
     const why = this.#scope.outer ? "a later step may have used the old reply" : "the request is not inside a step";
@@ -354,49 +314,3 @@ export class ReplayOrder {
   }
 }
 
-/**
- * Returns the calls and the results of a scope, in the order in which its code has seen them, and their steps by name.
- * @param {Stored[]} records
- * @param {string} prefix
- * @returns {[Entry[], Map<string, Recorded>]}
- */
-function entriesOf(records, prefix) {
-  /** @type {Map<string, Recorded>} */
-  const steps = new Map();
-  /** @type {Entry[]} */
-  const entries = [];
-  let results = 0;
-  let isSorted = true;
-  /**
-   * The time of each host's first record, by epoch. `ms` counts from there, so it excludes the time without a host.
-   * @type {Map<number, number>}
-   */
-  const starts = new Map();
-  /** A model call that was once dropped has lost its position. A later host can have made it at any time. */
-  const onceDropped = new Set(
-    prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : [],
-  );
-  for (const { record, epoch, time } of records) {
-    if (!starts.has(epoch)) starts.set(epoch, time);
-    const name = /** @type {string} */ (record.step ?? record.begin);
-    let step = steps.get(name);
-    if (!step) {
-      const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
-      step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 };
-      steps.set(name, step);
-      // `records.length` is more than any number of results, so it sorts such a call to the end.
-      const seen = onceDropped.has(name) ? records.length : Math.min(record.seen ?? results, results);
-      isSorted &&= seen === results;
-      entries.push({ isCall: true, step, seen });
-    }
-    if (record.step === undefined) continue;
-    step.hasResult = true;
-    entries.push({ isCall: false, step, seen: results++ });
-  }
-  // A start record can be stored after results that came later than its call. Move such calls back to their position.
-  if (!isSorted) entries.sort((a, b) => a.seen - b.seen || Number(b.isCall) - Number(a.isCall));
-  entries.forEach(({ isCall, step }, at) => {
-    if (isCall) step.at = at;
-  });
-  return [entries, steps];
-}

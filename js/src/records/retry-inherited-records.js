@@ -1,7 +1,7 @@
 // The retry of a failed run reuses the results of its steps. The node sends the step records of the failed runs,
 // without the failures that must run again. This file converts them, so that they look like the records of an earlier
 // host.
-import { attachEvents } from "./step-history.js";
+import { attachEvents } from "./step-record.js";
 
 /**
  * @typedef {Object} Retried a record as the node sends it
@@ -13,7 +13,7 @@ import { attachEvents } from "./step-history.js";
 /**
  * Converts the records. It removes their token usage, which the failed runs have counted already.
  * @param {Retried[]} retried
- * @returns {import("./step-history.js").Stored[]}
+ * @returns {import("./step-record.js").Stored[]}
  */
 export function retriedRecords(retried) {
   return withoutGiveUp(retried).map(({ event, events, optional }) => {

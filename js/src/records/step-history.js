@@ -1,45 +1,15 @@
 // An index of the step records of a run. A new host asks it how often each step has begun, and how it has ended.
 //
-// The field that has the step's name says what kind of record it is:
-//   { begin: name }       an attempt has started
-//   { retry: name }       an attempt has failed, and another one follows
-//   { step: name, … }     the outcome: a value, an error or an interruption
-//   { cancelled: name }   the agent has stopped waiting for the step
-//
+// A record has the name of its step in one of the fields `begin`, `retry`, `step` and `cancelled` (step-record.js).
 // Steps can be nested, as in `order#1/charge#2`. The steps directly inside one step form a scope, whose prefix is
 // `order#1/`. Within each scope, a new host repeats the recorded order of calls and results.
 import { unstoredCode } from "../steps/errors.js";
-import { typesKey } from "../value-codec.js";
-/** @import { Clock, Note, Usage } from "../types.js" */
+import { attachEvents, nameIn, prefixOf, splitJoined } from "./step-record.js";
+/** @import { Clock } from "../types.js" */
+/** @import { Finished, Stored } from "./step-record.js" */
 /** @import { EarlierStep } from "./steps-of-earlier-resumes.js" */
 
 /**
- * @typedef {Object} Finished the record of a step that has ended
- * @property {string} step
- * @property {unknown} [value]
- * @property {import("../value-codec.js").Types} [types] of the value
- * @property {"text" | "json"} [result] for a tool: the value is in the TOOL_CALL_RESULT before the record, in this
- *   format
- * @property {number} [emitted] how many events directly before the record the value refers to
- * @property {any[]} [events] the events that `emitted` counts. `attachEvents` adds them
- * @property {string} [error]
- * @property {string} [stack] of the error
- * @property {import("./failures.js").Cause} [cause] of the error
- * @property {string} [code] says why the step has failed, if its function has not thrown by itself
- * @property {string} [runId] of the child that has not completed
- * @property {string[]} [by] the inner steps whose failures have ended the function
- * @property {number} [tookMs] how long the function has run. Older versions do not store it
- * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
- * @property {boolean} [interrupted]
- * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
- * @property {number} [turn] its position among the optional records of retried runs. The node adds this
- * @property {Note[]} [notes] what the step has added to the terminal event, such as interrupts
- * @property {import("../context/change-tracker.js").Changed} [context] what the step has changed in the context of its
- *   framework
- * @typedef {import("./replay-order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored a record
- *   with its epoch and time. `optional`: the step began after a failure that a retry tries again. The agent need not
- *   call it, and its outcome has no position in the order. `joined`: the outcome also stands for the `begin` directly
- *   before it, and has its time
  * @typedef {Object} StepState what the records say about one step
  * @property {number} attempts
  * @property {number} failures the number of its `retry` records
@@ -49,6 +19,9 @@ import { typesKey } from "../value-codec.js";
  *   say when a wait ends, or the next attempt begins
  * @property {Finished | undefined} finished
  */
+
+/** The epoch of the records of a run that has resumed the same interrupt before. */
+const earlierRunEpoch = 0;
 
 /** What earlier hosts have recorded about the steps of a run. */
 export class StepHistory {
@@ -61,7 +34,7 @@ export class StepHistory {
   #cancelled = new Set();
   /**
    * The records, by the prefix of their scope.
-   * @type {Map<string, import("./replay-order.js").Stored[]>}
+   * @type {Map<string, Stored[]>}
    */
   #scopes = new Map();
   /**
@@ -79,63 +52,73 @@ export class StepHistory {
     const name = nameIn(record);
     if (typeof name !== "string") return false;
     this.#all.push(stored);
-    if (record.cancelled === name) {
-      this.#cancelled.add(name);
-      return true;
-    }
+    if (record.cancelled === name) this.#cancelled.add(name);
+    else if (record.retry === name) this.#addRetry(name, record);
+    else this.#addStartOrOutcome(name, stored);
+    return true;
+  }
 
-    // Update the state of the step.
+  /**
+   * @param {string} name
+   * @param {any} record
+   */
+  #addRetry(name, record) {
+    const step = this.#stateOf(name);
+    step.last = record;
+    step.isCutOff = false;
+    if (!record.retried) step.failures++; // the retry of a run gives a step all its attempts again
+    this.#resetInside(name);
+  }
+
+  /**
+   * @param {string} name
+   * @param {Stored} stored
+   */
+  #addStartOrOutcome(name, stored) {
+    const { record, joined, optional } = stored;
+    const isStart = record.step !== name;
+    const step = this.#stateOf(name);
+    step.last = record;
+    step.isCutOff = isStart; // until a later record ends the attempt
+    if (isStart || joined) step.attempts++;
+    if (!isStart) step.finished = record;
+    if (optional) return;
+
+    step.wasCalled = true;
+    const prefix = prefixOf(name);
+    const recordsOfScope = this.#scopes.get(prefix);
+    if (recordsOfScope) recordsOfScope.push(stored);
+    else this.#scopes.set(prefix, [stored]);
+  }
+
+  /**
+   * Returns the state of a step, and creates it for the first record.
+   * @param {string} name
+   */
+  #stateOf(name) {
     let step = this.#steps.get(name);
     if (!step) {
       step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined };
       this.#steps.set(name, step);
     }
-    step.last = record;
-    step.isCutOff = false;
-    if (record.retry === name) {
-      if (!record.retried) step.failures++; // the retry of a run gives a step all its attempts again
-      this.#resetInside(name);
-      return true;
-    }
-    if (record.step === name) {
-      step.finished = record;
-      // A joined outcome also stands for the start record of its attempt.
-      if (stored.joined) step.attempts++;
-    } else {
-      // A start record. The attempt counts as cut off until a later record ends it.
-      step.attempts++;
-      step.isCutOff = true;
-    }
-
-    // Add the record to the order that a new host repeats. An optional record has no position in that order.
-    if (stored.optional) return true;
-    step.wasCalled = true;
-    const prefix = prefixOf(name);
-    const records = this.#scopes.get(prefix);
-    if (records) records.push(stored);
-    else this.#scopes.set(prefix, [stored]);
-    return true;
+    return step;
   }
 
   /**
    * Prepares the next attempt of a step: forgets the order and the errors of its inner steps, so that the failed ones
-   * run again. Two kinds of error stay: that of a tool, which the conversation has as the result of the tool call, and
-   * that of a step that has had its effect but could not store its result.
+   * run again.
    * @param {string} name
    */
   #resetInside(name) {
-    // A step without inner steps has nothing to reset.
-    if (!this.#scopes.has(`${name}/`)) return;
-    const isInside = (/** @type {string} */ other) => other.startsWith(`${name}/`);
-    for (const names of [this.#scopes, this.#cancelled])
-      for (const other of names.keys()) if (isInside(other)) names.delete(other);
-    for (const [other, step] of this.#steps) {
-      if (!isInside(other)) continue;
+    const prefix = `${name}/`;
+    if (!this.#scopes.has(prefix)) return;
+    deleteWithPrefix(this.#scopes, prefix);
+    deleteWithPrefix(this.#cancelled, prefix);
+    for (const [innerName, step] of this.#steps) {
+      if (!innerName.startsWith(prefix)) continue;
       step.failures = 0;
       step.last = undefined;
-      const { error, code } = step.finished ?? {};
-      const isTool = other.startsWith("tool:", prefixOf(other).length);
-      if (typeof error === "string" && code !== unstoredCode && !isTool) step.finished = undefined;
+      if (isRetriedWithOuterStep(innerName, step)) step.finished = undefined;
     }
   }
 
@@ -214,16 +197,11 @@ export class StepHistory {
    */
   continuing(name, earlier) {
     const history = new StepHistory();
-    // `event` is the step record, and `events` are the events that it refers to. The epoch 0 marks an earlier run.
-    for (const { event, events = [] } of earlier.records) {
-      const record = { ...event };
-      for (const kind of ["begin", "step", "cancelled", "retry"])
-        if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
-      attachEvents(record, events);
-      history.add({ record, epoch: 0, time: 0 });
+    for (const record of renamedRecords(earlier, name)) history.add({ record, epoch: earlierRunEpoch, time: 0 });
+    for (const stored of this.#all) {
+      const stepName = nameIn(stored.record);
+      if (stepName === name || stepName.startsWith(`${name}/`)) history.add(stored);
     }
-    const isPart = (/** @type {string} */ other) => other === name || other.startsWith(`${name}/`);
-    for (const stored of this.#all) if (isPart(nameIn(stored.record))) history.add(stored);
     return history;
   }
 
@@ -233,41 +211,44 @@ export class StepHistory {
    */
   renewed(newer) {
     const history = new StepHistory();
-    for (const stored of [...this.#all.filter(({ epoch }) => epoch === 0), ...newer.#all]) history.add(stored);
+    const ofEarlierRuns = this.#all.filter(({ epoch }) => epoch === earlierRunEpoch);
+    for (const stored of [...ofEarlierRuns, ...newer.#all]) history.add(stored);
     return history;
   }
 }
 
 /**
- * Splits a joined record into its start record and its outcome. Other records stay as they are.
- * @param {Stored} stored
- * @returns {Stored[]}
+ * Reports whether a step has failed, and runs again in the next attempt of the step around it. Two kinds of error stay:
+ * that of a tool, which the conversation has as the result of the tool call, and that of a step that has had its effect
+ * but could not store its result.
+ * @param {string} name
+ * @param {StepState} step
  */
-const splitJoined = (stored) =>
-  stored.joined ? [{ ...stored, record: { begin: stored.record.step } }, stored] : [stored];
-
-/** @param {any} record */
-const nameIn = (record) => record.cancelled ?? record.retry ?? record.step ?? record.begin;
-
-/** @param {string} name */
-const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
+function isRetriedWithOuterStep(name, { finished }) {
+  const isTool = name.startsWith("tool:", prefixOf(name).length);
+  return typeof finished?.error === "string" && finished.code !== unstoredCode && !isTool;
+}
 
 /**
- * Completes a record with the events that it refers to.
- * @param {Finished} record
- * @param {any[]} events
+ * @param {Map<string, unknown> | Set<string>} collection
+ * @param {string} prefix
  */
-export function attachEvents(record, events) {
-  for (const event of events) {
-    if (!record.result) {
-      // The outcome of an ordinary step lists its events. For a tool (`result`), the event's content is the value.
-      record.events ??= [];
-      record.events.push(event);
-    } else if (record.result === "json") {
-      record.value = JSON.parse(event.content);
-      record.types = event.metadata?.[typesKey];
-    } else {
-      record.value = event.content;
+function deleteWithPrefix(collection, prefix) {
+  for (const key of collection.keys()) if (key.startsWith(prefix)) collection.delete(key);
+}
+
+/**
+ * Returns copies of the records of an earlier step and its inner steps, as if that step had another name.
+ * @param {EarlierStep} earlier
+ * @param {string} name
+ */
+function renamedRecords(earlier, name) {
+  return earlier.records.map(({ event: original, events: referredEvents = [] }) => {
+    const record = { ...original };
+    for (const kind of ["begin", "step", "cancelled", "retry"]) {
+      if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
     }
-  }
+    attachEvents(record, referredEvents);
+    return record;
+  });
 }

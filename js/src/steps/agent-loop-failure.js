@@ -2,7 +2,8 @@
 // and continue. A new host must then fail at the same point, and not call the model again. So the loop stores that it has
 // *given up*: a failed step with the name of its next model call, such as `model#3`. Only a retry of the run makes that
 // model call. This file writes that step, and finds it on a new host.
-import { blame, causeIn, standInFor } from "../records/failures.js";
+import { blame } from "../records/error-origins.js";
+import { causeIn, standInFor } from "../records/exception-codec.js";
 import { StepFailed, textOf } from "./errors.js";
 /** @import { Attempt, Scope } from "../types.js" */
 

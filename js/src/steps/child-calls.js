@@ -12,7 +12,7 @@ import { turn } from "../platform/timers.js";
  * @property {string} [error]
  * @property {string} [runId]
  * @property {string} [code]
- * @property {import("../records/failures.js").Cause} [cause]
+ * @property {import("../records/exception-codec.js").Cause} [cause]
  * @typedef {{ key: string, json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
  */
 

@@ -15,7 +15,7 @@ import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
 export function* completionChecks({ steps, nodes, heldRun, journal, level }, agentScope) {
   const { test, signal } = heldRun;
   const isReplayCheck = test?.onlyReads;
-  if (!test) yield warnOfUnknownCalls(nodes, heldRun, agentScope.notes, journal.calls);
+  if (!test) yield warnOfUnknownCalls(nodes, heldRun, agentScope.notes, journal.toolCalls.ids);
   if (!isReplayCheck) yield steps.approved.check((callId) => isExecutedOrInterrupted(steps, callId));
 
   const interrupts = agentScope.notes.map(({ interrupt }) => interrupt);

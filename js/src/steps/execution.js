@@ -424,7 +424,8 @@ export class Steps {
    * @returns {Promise<string | undefined>}
    */
   async storeOnce(key, events) {
-    const { storedOnce, calls } = this.#parts.journal;
+    const { storedOnce } = this.#parts.journal;
+    const calls = this.#parts.journal.toolCalls.ids;
     if (storedOnce.has(key)) return "stored";
     if (events.length === 0 || this.#heldRun.test?.onlyReads) return undefined;
     storedOnce.add(key);
@@ -476,7 +477,7 @@ export class Steps {
 
   /** The ids of the run's tool calls without a result. */
   get unansweredCalls() {
-    return this.#parts.journal.callsWithoutResult;
+    return this.#parts.journal.toolCalls.idsWithoutResult;
   }
 
   /** Removes and returns the records of the tools that earlier runs have finished. */
@@ -499,7 +500,7 @@ export class Steps {
    * @param {string} id
    */
   hasCall(id) {
-    return this.#parts.journal.calls.has(id);
+    return this.#parts.journal.toolCalls.ids.has(id);
   }
 
   /**

@@ -102,10 +102,10 @@ export class StepPerformer {
    * @param {Task} task
    */
   #earlierStepOf({ name, callId, scope }) {
-    const { earlier, calls } = this.#parts.journal;
+    const { earlier, toolCalls } = this.#parts.journal;
     const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
     if (scope.outer?.origin) return undefined; // the outer step has brought the records of its inner steps
-    const isCallOfThisRun = callId !== undefined && calls.has(callId);
+    const isCallOfThisRun = callId !== undefined && toolCalls.ids.has(callId);
     return isCallOfThisRun ? undefined : step;
   }
 

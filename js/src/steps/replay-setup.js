@@ -38,10 +38,10 @@ export function createReplayOrder({ heldRun, journal, halt }, scope, entered) {
  * @param {Parts["journal"]} journal
  * @param {string} name of the step, without the names of the steps around it
  */
-function isObsoleteStep({ resumes, results, calls }, name) {
-  if (!resumes && results.size === 0) return false;
+function isObsoleteStep({ resumes, toolCalls }, name) {
+  if (!resumes && toolCalls.resultsForOtherRuns.size === 0) return false;
   const callId = /^(?:result|interrupted):(.*)#1$/.exec(name)?.[1];
   if (callId === undefined) return false;
-  const isCallOfThisRun = [...calls].some((id) => escaped(id) === callId);
+  const isCallOfThisRun = [...toolCalls.ids].some((id) => escaped(id) === callId);
   return !isCallOfThisRun;
 }

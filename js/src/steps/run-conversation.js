@@ -44,7 +44,7 @@ export async function withEarlierResults({ steps, journal }, messages) {
  */
 function resultsOfOlderVersion(journal) {
   const hasToolStep = (/** @type {string} */ callId) => journal.past.attemptsOf(`tool:${escaped(callId)}#1`) !== 0;
-  return [...journal.results.values()].filter(
+  return [...journal.toolCalls.resultsForOtherRuns.values()].filter(
     ({ toolCallId, metadata }) => metadata?.interrupted && !hasToolStep(toolCallId),
   );
 }

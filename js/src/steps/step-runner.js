@@ -109,7 +109,7 @@ export class StepRunner {
     // A later host discards a stored model reply unless a record shows that a step may have used it.
     if (scope.order.replies.actsOnReply(name)) return true;
     // If this run fails and its interrupt reopens, the next run needs the record to know that the step has begun.
-    const isToolCallOfOtherRun = callId !== undefined && !journal.calls.has(callId);
+    const isToolCallOfOtherRun = callId !== undefined && !journal.toolCalls.ids.has(callId);
     if (journal.mayResume || isToolCallOfOtherRun) return true;
     // The number of the attempt must grow even if the step kills each of its hosts.
     const isFirstStepAfterTakeover = heldRun.leases > 1 && !outbox.hasBegun;
@@ -133,7 +133,7 @@ export class StepRunner {
     const attempt = new Attempt(outbox, inner, {
       id: `${runId}-${epoch}-${++this.#attempts}`,
       name: task.name,
-      calls: journal.calls,
+      calls: journal.toolCalls.ids,
       storedInstructions: journal.storedInstructions,
       key,
       attempt: number,

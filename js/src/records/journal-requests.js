@@ -1,0 +1,56 @@
+// Before its first step, a host reads the journal of its run: the step records and events of the earlier hosts. This
+// file has the requests for that, and parses the rows of their responses. journal.js sorts what they return.
+import { runPath, threadPath } from "../cluster/api-paths.js";
+/** @import { HeldRun, Nodes, Thread } from "../types.js" */
+/** @import { Stored } from "./step-record.js" */
+
+/**
+ * Returns the path of a page of step records. The first page also has those of the earlier and the retried runs.
+ * @param {string} runId
+ * @param {number | undefined} from undefined for the first page
+ * @param {boolean} joined whether the node may join a start record with its outcome into one row
+ */
+export function recordsPath(runId, from, joined) {
+  const start = from === undefined ? "from=0&earlier=true&retried=true" : `from=${from}`;
+  const query = `limit=10000&rows=true&joined=${joined}&consistency=linearizable`;
+  return runPath(runId, `/records?${start}&${query}`);
+}
+
+/**
+ * Returns the path of a page of events, without the step records.
+ * @param {string} runId
+ * @param {number} from
+ * @param {number} tail the node must have the log up to this offset
+ */
+export const eventsPath = (runId, from, tail) =>
+  runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`);
+
+/**
+ * Parses one item of a page of records. It is `[offset, epoch, time, record]`. If the node has joined a start record
+ * with its outcome, a fifth item has the time between the two. An older node sends objects.
+ * @param {any} item
+ * @returns {{ offset: number, stored: Stored }}
+ */
+export function parseRow(item) {
+  const row = Array.isArray(item) ? item : [item.offset, item.epoch, item.time, item.event.event];
+  const [offset, epoch, time, record, sinceStartMs] = row;
+  const joined = row.length > 4;
+  return { offset, stored: { record: record ?? {}, epoch, time: joined ? time - sinceStartMs : time, joined } };
+}
+
+/**
+ * Reports whether a run directly follows the run whose interrupts it resumes. Then no other run has resumed them before.
+ * @param {Nodes} nodes
+ * @param {HeldRun} heldRun
+ */
+export async function isFirstResume(nodes, { runId, threadId, signal }) {
+    /** @type {Thread} */
+    const { runs, interrupts } = await nodes.json(
+      threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
+      { signal, patienceMs: Infinity },
+    );
+    const [newestRun, previousRun] = runs;
+    if (newestRun?.runId !== runId) return false;
+    // In an entry, `runId` is the run that has raised the interrupt, and `byRunId` the run that resumes it.
+    return interrupts.every((entry) => entry.byRunId !== runId || entry.runId === previousRun?.runId);
+  }

@@ -1,0 +1,54 @@
+// After a takeover, a new host hands over stored results only when the agent has called the steps that came before them.
+// If the code has changed, such a call may never come. This file limits the wait: it fails the run with `steps_diverged`
+// if the agent needs much longer for a call than it did on an earlier host.
+import { RunlogError } from "../errors.js";
+import { longestTimerMs } from "../platform/timers.js";
+
+/** How much longer than an earlier host this one may need for a call. */
+const graceMs = 10_000;
+/** The grace period in a test, which should fail quickly. */
+const testGraceMs = 2000;
+
+/** The time limit for the next recorded call of one scope. */
+export class MissingCallTimer {
+  #halt;
+  #test;
+  #advice;
+  /** @type {import("../types.js").Timer | undefined} */
+  #timer;
+
+  /**
+   * @param {AbortController} halt is aborted with the error when the time is over
+   * @param {import("../lease/held-run.js").Test | undefined} test
+   * @param {() => string} advice returns the last sentences of the error
+   */
+  constructor(halt, test, advice) {
+    this.#halt = halt;
+    this.#test = test;
+    this.#advice = advice;
+  }
+
+  /**
+   * Starts the timer, unless it is running.
+   * @param {import("./recorded-order.js").Recorded} step
+   */
+  start({ name, ms }) {
+    if (this.#timer) return;
+    const giveUp = () => {
+      const message = `An earlier host has called the step ${name}, and this host does not. ${this.#advice()}`;
+      this.#halt.abort(new RunlogError("steps_diverged", message));
+    };
+    this.#timer = setTimeout(giveUp, this.#limitMs(ms));
+  }
+
+  stop() {
+    if (this.#timer) clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  /** @param {number} earlierMs how long the earlier host has needed for the call */
+  #limitMs(earlierMs) {
+    if (this.#test) return Math.min(earlierMs, this.#test.earlierMs) + testGraceMs;
+    return Math.min(earlierMs + graceMs, longestTimerMs);
+  }
+}

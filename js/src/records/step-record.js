@@ -1,0 +1,84 @@
+// A host stores the progress of each step in the log, as step records. This file has their format.
+//
+// The field that has the step's name says what kind of record it is:
+//   { begin: name }       an attempt has started
+//   { retry: name }       an attempt has failed, and another one follows
+//   { step: name, … }     the outcome: a value, an error or an interruption
+//   { cancelled: name }   the agent has stopped waiting for the step
+import { typesKey } from "../value-codec.js";
+/** @import { Note, Usage } from "../types.js" */
+
+/**
+ * @typedef {Object} Finished the record of a step that has ended
+ * @property {string} step
+ * @property {unknown} [value]
+ * @property {import("../value-codec.js").Types} [types] of the value
+ * @property {"text" | "json"} [result] for a tool: the value is in the TOOL_CALL_RESULT before the record, in this
+ *   format
+ * @property {number} [emitted] how many events directly before the record the value refers to
+ * @property {any[]} [events] the events that `emitted` counts. `attachEvents` adds them
+ * @property {string} [error]
+ * @property {string} [stack] of the error
+ * @property {import("./exception-codec.js").Cause} [cause] of the error
+ * @property {string} [code] says why the step has failed, if its function has not thrown by itself
+ * @property {string} [runId] of the child that has not completed
+ * @property {string[]} [by] the inner steps whose failures have ended the function
+ * @property {number} [tookMs] how long the function has run. Older versions do not store it
+ * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
+ * @property {boolean} [interrupted]
+ * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
+ * @property {number} [turn] its position among the optional records of retried runs. The node adds this
+ * @property {Note[]} [notes] what the step has added to the terminal event, such as interrupts
+ * @property {import("../context/change-tracker.js").Changed} [context] what the step has changed in the context of its
+ *   framework
+ */
+
+/**
+ * @typedef {Object} Stored a record, with what the log knows about it
+ * @property {any} record
+ * @property {number} epoch of the host that has stored it
+ * @property {number} time
+ * @property {boolean} [optional] the step began after a failure that a retry tries again. The agent need not call it,
+ *   and its outcome has no position in the order
+ * @property {boolean} [joined] the outcome also stands for the `begin` directly before it, and has its time
+ */
+
+/**
+ * Splits a joined record into its start record and its outcome. Other records stay as they are.
+ * @param {Stored} stored
+ * @returns {Stored[]}
+ */
+export const splitJoined = (stored) =>
+  stored.joined ? [{ ...stored, record: { begin: stored.record.step } }, stored] : [stored];
+
+/**
+ * Returns the name of the step that a record is about, if any.
+ * @param {any} record
+ */
+export const nameIn = (record) => record.cancelled ?? record.retry ?? record.step ?? record.begin;
+
+/**
+ * Returns the prefix of the scope in which a step is called: `order#1/` for `order#1/charge#2`.
+ * @param {string} name
+ */
+export const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
+
+/**
+ * Completes a record with the events that it refers to.
+ * @param {Finished} record
+ * @param {any[]} events
+ */
+export function attachEvents(record, events) {
+  for (const event of events) {
+    if (!record.result) {
+      // The outcome of an ordinary step lists its events. For a tool (`result`), the event's content is the value.
+      record.events ??= [];
+      record.events.push(event);
+    } else if (record.result === "json") {
+      record.value = JSON.parse(event.content);
+      record.types = event.metadata?.[typesKey];
+    } else {
+      record.value = event.content;
+    }
+  }
+}
