@@ -73,4 +73,3 @@ function fill(target, content) {
     for (const child of content) target.add(child);
   }
 }
-

@@ -62,4 +62,3 @@ function storablePath(path) {
   if (path.every((key) => typeof key === "string" || Number.isFinite(key))) return /** @type {Change[1]} */ (path);
   throw new NotData();
 }
-

@@ -85,4 +85,3 @@ function fingerprint(value) {
     return `${value.size ?? value.length} members`;
   }
 }
-

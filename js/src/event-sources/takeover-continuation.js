@@ -67,7 +67,10 @@ async function earlierEvents(nodes, { runId, signal }) {
       if (edge === "END") closingEvents.delete(key);
       if (edge !== "START") continue;
       if (kind !== "TOOL_CALL") usedIds.add(messageId);
-      closingEvents.set(key, kind === "TOOL_CALL" ? withdrawal("CALL", toolCallId) : { type: `${kind}_END`, messageId });
+      closingEvents.set(
+        key,
+        kind === "TOOL_CALL" ? withdrawal("CALL", toolCallId) : { type: `${kind}_END`, messageId },
+      );
     }
   } catch (error) {
     // A host without the permission to read gets no correction.

@@ -141,4 +141,3 @@ async function* openRuns(log, { agent, prefix, max, signal }, leftOut) {
     }
   }
 }
-

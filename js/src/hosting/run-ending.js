@@ -137,4 +137,3 @@ const appendUnlessRefused = (heldRun, events) =>
     () => true,
     (error) => (isRefusedEvent(error) ? false : Promise.reject(error)),
   );
-

@@ -44,13 +44,13 @@ export function parseRow(item) {
  * @param {HeldRun} heldRun
  */
 export async function isFirstResume(nodes, { runId, threadId, signal }) {
-    /** @type {Thread} */
-    const { runs, interrupts } = await nodes.json(
-      threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
-      { signal, patienceMs: Infinity },
-    );
-    const [newestRun, previousRun] = runs;
-    if (newestRun?.runId !== runId) return false;
-    // In an entry, `runId` is the run that has raised the interrupt, and `byRunId` the run that resumes it.
-    return interrupts.every((entry) => entry.byRunId !== runId || entry.runId === previousRun?.runId);
-  }
+  /** @type {Thread} */
+  const { runs, interrupts } = await nodes.json(
+    threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
+    { signal, patienceMs: Infinity },
+  );
+  const [newestRun, previousRun] = runs;
+  if (newestRun?.runId !== runId) return false;
+  // In an entry, `runId` is the run that has raised the interrupt, and `byRunId` the run that resumes it.
+  return interrupts.every((entry) => entry.byRunId !== runId || entry.runId === previousRun?.runId);
+}

@@ -313,4 +313,3 @@ export class ReplayOrder {
     return `The prompt has changed, and ${why}. Keep the old prompt for open runs with run.changed.`;
   }
 }
-

@@ -180,4 +180,3 @@ function combinatorIn({ stack = "" }) {
   // Matches the caller's frame, such as "at Promise.race (<anonymous>)" or "race@[native code]".
   return /^\s*(?:at )?(?:Function\.|Promise\.)?(race|any|allSettled|all)(?: \(|@)/.exec(caller)?.[1];
 }
-

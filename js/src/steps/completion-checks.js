@@ -25,10 +25,9 @@ export function* completionChecks({ steps, nodes, heldRun, journal, level }, age
 
   // An older node would ignore these options of an interrupt. For example, it would let everybody decide. So they need
   // a minimum level of the cluster.
-      if (interrupts.some(expectsApproval))
-        yield level.need(lifetimesLevel, "an interrupt that expects an approval", signal, Infinity);
-      if (interrupts.some(isRestricted))
-        yield level.need(retriesLevel, "an interrupt that needs write", signal, Infinity);
+  if (interrupts.some(expectsApproval))
+    yield level.need(lifetimesLevel, "an interrupt that expects an approval", signal, Infinity);
+  if (interrupts.some(isRestricted)) yield level.need(retriesLevel, "an interrupt that needs write", signal, Infinity);
 }
 
 /**

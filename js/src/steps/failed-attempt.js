@@ -12,71 +12,71 @@ import { delayOf, triesAgain } from "./retry.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
 /** @import { AttemptState, End } from "./step-runner.js" */
 
-  /**
-   * Ends an attempt that has stored no value.
-   * @param {Parts} parts
-   * @param {AttemptState} state
-   * @param {unknown} error
-   * @returns {Promise<End>}
-   */
-  export async function endFailedAttempt(parts, state, error) {
-    const { task, attempt, inner, timeout } = state;
-    const { outbox } = parts;
-    // The scope around the step has stopped. The error is then no failure of the step, and is not stored.
-    if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return cutOff(parts, state);
-    // The timeout has also aborted the inner steps. Let them end before this step's record is stored.
-    if (timeout?.failure) await inner.stepsEnded();
-    // After a timeout, the function may have had its effect. A step that must not be repeated is stored as interrupted.
-    if (timeout?.failure && !task.repeat) {
-      const interruption = await storeInterruption(outbox, subjectOf(state), attempt, timeoutCode);
-      return throwInTurn(task, interruption, error);
-    }
-    if (await mayRetry(state, error)) return scheduleRetry(parts, state, error);
-    // If the function has returned, the error comes from storing its result.
-    const code = inner.ended === "returned" ? unstoredCode : undefined;
-    const record = await storeError(outbox, subjectOf(state), attempt, error, code);
-    return throwInTurn(task, record, error);
+/**
+ * Ends an attempt that has stored no value.
+ * @param {Parts} parts
+ * @param {AttemptState} state
+ * @param {unknown} error
+ * @returns {Promise<End>}
+ */
+export async function endFailedAttempt(parts, state, error) {
+  const { task, attempt, inner, timeout } = state;
+  const { outbox } = parts;
+  // The scope around the step has stopped. The error is then no failure of the step, and is not stored.
+  if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return cutOff(parts, state);
+  // The timeout has also aborted the inner steps. Let them end before this step's record is stored.
+  if (timeout?.failure) await inner.stepsEnded();
+  // After a timeout, the function may have had its effect. A step that must not be repeated is stored as interrupted.
+  if (timeout?.failure && !task.repeat) {
+    const interruption = await storeInterruption(outbox, subjectOf(state), attempt, timeoutCode);
+    return throwInTurn(task, interruption, error);
   }
+  if (await mayRetry(state, error)) return scheduleRetry(parts, state, error);
+  // If the function has returned, the error comes from storing its result.
+  const code = inner.ended === "returned" ? unstoredCode : undefined;
+  const record = await storeError(outbox, subjectOf(state), attempt, error, code);
+  return throwInTurn(task, record, error);
+}
 
-  /**
-   * Ends an attempt without an outcome, because the work around it has stopped.
-   * @param {Parts} parts
-   * @param {AttemptState} state
-   * @returns {Promise<never>}
-   */
-  async function cutOff({ heldRun, outbox }, { task, attempt }) {
-    // If this host keeps the run, no takeover will withdraw the attempt's text, so do it here.
-    if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt);
-    throw task.scope.stopReason;
-  }
+/**
+ * Ends an attempt without an outcome, because the work around it has stopped.
+ * @param {Parts} parts
+ * @param {AttemptState} state
+ * @returns {Promise<never>}
+ */
+async function cutOff({ heldRun, outbox }, { task, attempt }) {
+  // If this host keeps the run, no takeover will withdraw the attempt's text, so do it here.
+  if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt);
+  throw task.scope.stopReason;
+}
 
-  /**
-   * Stores a failed attempt that gets another one, after its inner steps have ended.
-   * @param {Parts} parts
-   * @param {AttemptState} state
-   * @param {unknown} error
-   */
-  async function scheduleRetry({ heldRun, outbox }, { task, attempt, inner, timeout, failures }, error) {
-    const { clock } = heldRun;
-    const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
-    timeout?.start(); // it also limits the steps that the attempt has left behind
-    // `retract` waits for the attempt's inner steps, and takes back their notes, such as metadata for RUN_FINISHED.
-    await inner.retract().finally(() => timeout?.stop());
-    await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
-    return { retry: { until, hasSteps: inner.hasSteps } };
-  }
+/**
+ * Stores a failed attempt that gets another one, after its inner steps have ended.
+ * @param {Parts} parts
+ * @param {AttemptState} state
+ * @param {unknown} error
+ */
+async function scheduleRetry({ heldRun, outbox }, { task, attempt, inner, timeout, failures }, error) {
+  const { clock } = heldRun;
+  const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
+  timeout?.start(); // it also limits the steps that the attempt has left behind
+  // `retract` waits for the attempt's inner steps, and takes back their notes, such as metadata for RUN_FINISHED.
+  await inner.retract().finally(() => timeout?.stop());
+  await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
+  return { retry: { until, hasSteps: inner.hasSteps } };
+}
 
-  /**
-   * Throws the failure that was just stored, after the results that were stored before it have reached the agent.
-   * @param {Task} task
-   * @param {Finished} record
-   * @param {unknown} thrown
-   * @returns {Promise<never>}
-   */
-  async function throwInTurn(task, record, thrown) {
-    await task.scope.order.live();
-    throw keepThrown(errorOf(record, task), thrown);
-  }
+/**
+ * Throws the failure that was just stored, after the results that were stored before it have reached the agent.
+ * @param {Task} task
+ * @param {Finished} record
+ * @param {unknown} thrown
+ * @returns {Promise<never>}
+ */
+async function throwInTurn(task, record, thrown) {
+  await task.scope.order.live();
+  throw keepThrown(errorOf(record, task), thrown);
+}
 
 /**
  * Returns what step-outcome.js needs to store the outcome of an attempt.

@@ -182,9 +182,9 @@ export class OpenSteps {
     switch (decision.action) {
       case "sleep":
         if (waitsOnlyForAbortableInboxes(run))
-        warnOnce(
-          "a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step",
-        );
+          warnOnce(
+            "a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step",
+          );
         this.#release("the run waits", decision.wake);
         break;
       case "handOver":

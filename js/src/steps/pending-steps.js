@@ -66,9 +66,9 @@ export class PendingSteps {
       reported.add(name);
       names.push(name);
     }
-      if (names.length > 0)
-        console.warn(
-          `runlog: the agent of run ${this.#runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`,
-        );
+    if (names.length > 0)
+      console.warn(
+        `runlog: the agent of run ${this.#runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`,
+      );
   }
 }

@@ -49,12 +49,12 @@ function stopEvents({ heldRun, journal, functions }) {
  */
 export async function giveBackIfDiverged({ heldRun, halt, level }) {
   const { reason } = halt.signal;
-    // Only a run from a claim (`served`) is assigned to another host afterwards. That host may have code that fits.
-    if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
-    if (!(await level.has(jobsLevel, heldRun.signal, Infinity))) return false;
-    // This record keeps the next lease from counting as a takeover.
-    await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);
-    if (!(await heldRun.giveBack(reason.message))) return false;
-    heldRun.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
-    return true;
+  // Only a run from a claim (`served`) is assigned to another host afterwards. That host may have code that fits.
+  if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
+  if (!(await level.has(jobsLevel, heldRun.signal, Infinity))) return false;
+  // This record keeps the next lease from counting as a takeover.
+  await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);
+  if (!(await heldRun.giveBack(reason.message))) return false;
+  heldRun.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
+  return true;
 }

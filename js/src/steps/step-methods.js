@@ -25,13 +25,12 @@ export function stepMethodsOf(scope, clock, doubtful) {
       result.catch(() => {}); // the log has the failure of a tool that nobody awaits
       return result;
     },
-      changed: (name) => scope.changed(nameOf("changed", name)),
-      sleep: (name, time, ...extra) =>
-        scope.wait(nameOf("sleep", name), sleepOf(time, clock, extra), doubtful),
-      inbox: (name, options) => scope.wait(nameOf("inbox", name), inboxOf(options, clock), doubtful),
-      call: (name, input, options) => scope.wait(nameOf("call", name), callOf(input, options), doubtful),
-      defer: (name, input, options) => scope.wait(nameOf("defer", name), deferOf(input, options), doubtful),
-    };
+    changed: (name) => scope.changed(nameOf("changed", name)),
+    sleep: (name, time, ...extra) => scope.wait(nameOf("sleep", name), sleepOf(time, clock, extra), doubtful),
+    inbox: (name, options) => scope.wait(nameOf("inbox", name), inboxOf(options, clock), doubtful),
+    call: (name, input, options) => scope.wait(nameOf("call", name), callOf(input, options), doubtful),
+    defer: (name, input, options) => scope.wait(nameOf("defer", name), deferOf(input, options), doubtful),
+  };
 }
 
 /**
