@@ -159,7 +159,7 @@ class Counting(BaseHTTPRequestHandler):
 @pytest.fixture
 def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    monkeypatch.setattr("runlog.models._http_clients._LIMITS", {"keepalive_expiry": None})
+    monkeypatch.setattr("runlog.models._httpx_client_cache._LIMITS", {"keepalive_expiry": None})
     monkeypatch.setattr("runlog.models._run_binding._shared_clients._clients", {})
     with ThreadingHTTPServer(("127.0.0.1", 0), Counting) as server:
         server.seen = []

@@ -18,9 +18,11 @@ from streams import Content, Frame, on_the_wire
 from runlog._events import to_bytes
 from runlog.models import DurableTransport, ModelError, history_for
 from runlog.models._live_events import LiveEvents
-from runlog.models._reply_record import ResponseReader, calls_in, response_of
+from runlog.models._reply_reading import ResponseReader
+from runlog.models._reply_rebuilding import response_of
+from runlog.models._reply_record import calls_in
 from runlog.models._request_recognition import ModelRequest, model_request
-from runlog.models._stream_compaction import unpacked
+from runlog.models._stream_packing import unpack_frames
 from seeds import seeds
 from stage import Stage
 
@@ -67,8 +69,8 @@ def receive(request: ModelRequest, body: bytes, rng: random.Random, display: Liv
     cuts = sorted(rng.choices(range(len(body) + 1), k=rng.choice([0, 200])) + [1, 2] * rng.randint(0, 1))
     for begin, end in itertools.pairwise([0, *cuts, len(body)]):
         reception.feed(body[begin:end])
-    reception.tokens()
-    return json.loads(to_bytes(reception.stored()))
+    reception.usage()
+    return json.loads(to_bytes(reception.finish()))
 
 
 def final_result(format: str, sdks: Model) -> Any:
@@ -113,7 +115,7 @@ def test_readers_get_all_and_the_record_is_small(format: str) -> None:
         assert [(call.name, json.loads(call.arguments)) for call in calls_in(request, stored)] == content.calls
         choices = len(stored["frames"][0].get("choices", [0]))
         assert "'logprob'" in str(stored) or len(to_bytes(stored)) <= 3 * choices * len(to_bytes(content)) + 2000
-        assert "secret" not in str([stored, "sent" in stored and unpacked(stored["sent"], stored["frames"])])
+        assert "secret" not in str([stored, "sent" in stored and unpack_frames(stored["sent"], stored["frames"])])
         assert receive(request, response_of(request, stored).content, rng) == stored
 
 

@@ -1,7 +1,7 @@
 """Tracks the background responses of OpenAI's Responses API.
 
-With `background: true`, OpenAI first responds with the status "queued". The program then retrieves the response until
-it has ended. Each retrieval is a step. The first one that finds the end puts the reply into the conversation.
+With `background: true`, OpenAI first responds with the status "queued". The program then polls for the response until
+it has ended. Each poll is a step. The first one that finds the end puts the reply into the conversation.
 """
 
 from .._api_types import JsonObject

@@ -6,135 +6,165 @@ lists them, so that the next host can write those that are missing after a crash
 """
 
 import re
-from typing import Any
+from contextlib import suppress
+from typing import Any, TypedDict
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
-from ._built_in_tools_and_citations import Extra, extras_of
 from ._calls_of_earlier_runs import EarlierCalls
 from ._live_events import LiveEvents
-from ._reply_record import calls_in, wire_of
+from ._provider_json import objects_in
+from ._reply_extras import ReplyExtra
+from ._reply_record import StoredReply, calls_in, extras_of
 from ._request_recognition import ModelRequest
-from ._scope_state import Scopes
+from ._scope_state import ScopeStates
 from ._step_names import earlier_replies
-from ._wire import objects_in
+from ._unique_tool_call_ids import new_call_id
 
 _MAX_CHARACTERS, _MAX_EVENTS = 100_000, 300  # of the extras that share the append of the record
 # The types of Responses items with the result of a built-in tool, such as `shell_call_output`.
 _RESULT_TYPE = re.compile("(?<!function_call)(?<!custom_tool_call)_(output|response)$")
-_BUILT_IN = {"providerTool": True}
+_VALID_CALL_ID = re.compile("[!-~]{1,200}")  # printable ASCII
+_BUILT_IN_METADATA = {"providerTool": True}
+
+
+class _Position(TypedDict, total=False):
+    """Where an extra is in its reply, and where it goes in the conversation."""
+
+    at: int
+    """Its index among the reply's extras."""
+    callId: str
+    """The id of its tool call in the log. Sources and files have none."""
+    messageId: str
+    """Its message. A result whose tool call is in an earlier reply has none."""
 
 
 class ExtraEvents:
-    """Writes the extras of one run.
-
-    A `position` says where an extra is in its reply, and where it goes in the conversation:
-    - `at`: its index among the reply's extras.
-    - `messageId`: its message. A result whose tool call is in an earlier reply has none.
-    - `callId`: the id of its tool call in the log. Sources and files have none.
-    """
+    """Writes the extras of one run. A built-in tool call is "open" until it has a result."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        pairs = [pair for reply in earlier_replies(execution.journal) for pair in reply.get("openCalls", ())]
-        self._open_calls = {str(sent_id): id for sent_id, id in pairs}
-        """For each built-in tool call without a result, maps the provider's id to the id in the log."""
+        self._open_log_id_by_provider_id: dict[str, str] = {}
+        for stored in earlier_replies(execution.journal):
+            self._track_open_calls(stored)
 
-    def emit(self, attempt: Attempt, live_events: LiveEvents, request: ModelRequest, stored: JsonObject) -> None:
-        """Adds the extras of a reply to its attempt.
-
-        It lists the deferred extras in `stored["late"]`, and the tool calls without a result in `stored["openCalls"]`.
-        """
-        # `taken` has the ids of all tool calls of this run.
-        taken = self._execution.singleton(Scopes).call_ids
-        characters = count = 0
-        for at, extra in enumerate(extras_of(wire_of(request, stored))):
-            position: JsonObject = {"at": at}
-            if extra.activity:  # a source or a file
+    def emit(self, attempt: Attempt, live_events: LiveEvents, request: ModelRequest, stored: StoredReply) -> None:
+        """Adds the extras of a reply to its attempt. It lists those that it defers in `stored["late"]`."""
+        character_count = event_count = 0
+        for index, extra in enumerate(extras_of(request, stored)):
+            position: _Position = {"at": index}
+            if extra.activity:
                 position["messageId"] = live_events.next_id()
-            elif extra.name:  # a tool call, with or without its result
-                id = extra.id
-                # A usable id has 1 to 200 printable ASCII characters.
-                is_valid = isinstance(id, str) and re.fullmatch("[!-~]{1,200}", id)
-                if not is_valid or id in taken:
-                    # The number continues after those of the reply's ordinary tool calls.
-                    id = f"call_{attempt.step.key[:16]}_{len(calls_in(request, stored)) + at}"
-                taken.add(id)
-                # `parents` has the message in which each built-in tool call appeared while the reply was streamed.
-                parent_id = live_events.parents.pop(0) if live_events.parents else attempt.text.id
-                position |= {"callId": id, "messageId": parent_id}
-                if extra.result is None:
-                    stored.setdefault("openCalls", []).append([extra.id, id])
-            else:  # only a result, whose tool call is in an earlier reply
-                position["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
+            elif extra.tool_name:
+                position["callId"] = self._assign_log_id(extra, index, attempt, request, stored)
+                position["messageId"] = live_events.parents.pop(0) if live_events.parents else attempt.text.id
+            else:
+                position["callId"] = self._open_log_id_by_provider_id.get(str(extra.call_id), str(extra.call_id))
 
             events = _events_of(extra, position)
-            characters += len(to_text(events))
-            count += len(events)
+            character_count += len(to_text(events))
+            event_count += len(events)
             # Also defer a result whose tool call is elsewhere. The log may reject it, which must not lose the reply.
-            if characters > _MAX_CHARACTERS or count > _MAX_EVENTS or "messageId" not in position:
+            if character_count > _MAX_CHARACTERS or event_count > _MAX_EVENTS or "messageId" not in position:
                 deferred = stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})
                 deferred["places"].append(position)
             else:
                 attempt.events += events
 
-    async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
+    async def write_deferred(self, request: ModelRequest, stored: StoredReply) -> None:
         """Writes the deferred extras that the log lacks. Each host calls this before the SDK gets the reply."""
-        self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
+        self._track_open_calls(stored)
         held_run = self._execution.held_run
-        published = self._execution.journal.published_keys  # the keys that any host has appended as `shown`
-        # There is nothing to write if no extra was deferred, or if the step was stored by another run.
-        # A read-only host, which only checks a replay, writes nothing either.
-        if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
+        published_keys = self._execution.journal.published_keys
+        has_deferred_in_this_run = stored.get("late", {}).get("runId") == held_run.run_id
+        if not has_deferred_in_this_run or held_run.is_read_only:
             return
-        extras = extras_of(wire_of(request, stored))
+        extras = extras_of(request, stored)
         for position in stored["late"]["places"]:
-            if (key := f"{stored['messageId']} {position['at']}") not in published:
-                published.add(key)
-                try:
-                    await self._execution.commit(_events_of(extras[position["at"]], position), {"shown": key})
-                except RunlogError as error:
-                    # The log can reject an extra. The SDK still gets the reply.
-                    if error.code not in ("invalid_event", "too_large"):
-                        raise
+            key = f"{stored['messageId']} {position['at']}"
+            if key in published_keys:
+                continue
+            published_keys.add(key)
+            try:
+                await self._execution.commit(_events_of(extras[position["at"]], position), {"shown": key})
+            except RunlogError as error:
+                # The log can reject an extra. The SDK still gets the reply.
+                if error.code not in ("invalid_event", "too_large"):
+                    raise
 
-    async def results_in(self, request: JsonObject) -> list[JsonObject]:
-        """Returns result events for the built-in tools that the program runs itself, such as a shell.
+    async def store_results_in(self, request_body: JsonObject) -> None:
+        """Stores the results of built-in tools that the program runs itself, such as a shell of the Responses API."""
+        item_by_call_id = _result_items_in(request_body)
+        # A tool call of an earlier run counts only if the provider keeps the conversation. Otherwise the request has
+        # just a placeholder from the history.
+        if item_by_call_id and (request_body.get("previous_response_id") or request_body.get("conversation")):
+            for call in await self._execution.singleton(EarlierCalls).all():
+                if call.id in item_by_call_id:
+                    self._open_log_id_by_provider_id[call.id] = call.id
+        for event in self._close_calls(item_by_call_id):
+            if not self._execution.has_result_by_call_id.get(event["toolCallId"]):
+                with suppress(RunlogError):  # a parallel request has stored it, or it is too large
+                    await self._execution.commit([event])
 
-        The results are in a request to the Responses API. A tool call of an earlier run counts only if the provider
-        keeps the conversation. Otherwise the request has just a placeholder from the history.
-        """
-        items = [one for one in objects_in(request.get("input")) if _RESULT_TYPE.search(str(one.get("type")))]
-        newest = {str(item.get("call_id") or item.get("approval_request_id")): item for item in items}
-        if items and (request.get("previous_response_id") or request.get("conversation")):
-            earlier = await self._execution.singleton(EarlierCalls).all()
-            self._open_calls |= {call.id: call.id for call in earlier if call.id in newest}
-        with_result = [sent_id for sent_id in newest if sent_id in self._open_calls]
-        return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in with_result]
+    def _assign_log_id(
+        self, call: ReplyExtra, index: int, attempt: Attempt, request: ModelRequest, stored: StoredReply
+    ) -> str:
+        """Returns a unique id for a tool call. If the call is open, it lists both its ids in `stored["openCalls"]`."""
+        used_ids = self._execution.singleton(ScopeStates).used_call_ids
+        if isinstance(call.call_id, str) and _VALID_CALL_ID.fullmatch(call.call_id) and call.call_id not in used_ids:
+            log_id = call.call_id
+        else:  # the number continues after those of the reply's ordinary tool calls
+            log_id = new_call_id(attempt.step.key, len(calls_in(request, stored)) + index)
+        used_ids.add(log_id)
+        if call.result is None:
+            stored.setdefault("openCalls", []).append([call.call_id, log_id])
+        return log_id
+
+    def _track_open_calls(self, stored: StoredReply) -> None:
+        for provider_id, log_id in stored.get("openCalls", ()):
+            self._open_log_id_by_provider_id[str(provider_id)] = log_id
+
+    def _close_calls(self, item_by_call_id: dict[str, JsonObject]) -> list[JsonObject]:
+        """Returns a result event for each open call that has an item."""
+        events = []
+        for provider_id, item in item_by_call_id.items():
+            if provider_id in self._open_log_id_by_provider_id:
+                log_id = self._open_log_id_by_provider_id.pop(provider_id)
+                events.append(result_event(log_id, to_text(item), _BUILT_IN_METADATA))
+        return events
 
 
-def _events_of(extra: Extra, position: JsonObject) -> list[JsonObject]:
+def _result_items_in(request_body: JsonObject) -> dict[str, JsonObject]:
+    """Returns the newest result of each built-in tool call in a request, by the provider's id of the call."""
+    items = [item for item in objects_in(request_body.get("input")) if _RESULT_TYPE.search(str(item.get("type")))]
+    return {str(item.get("call_id") or item.get("approval_request_id")): item for item in items}
+
+
+def _events_of(extra: ReplyExtra, position: _Position) -> list[JsonObject]:
     if content := extra.activity:
         snapshot = {"messageId": position["messageId"], "activityType": content["type"], "content": content}
         return [{"type": "ACTIVITY_SNAPSHOT", **snapshot}]
-    id, events = position["callId"], []
-    if extra.name:
-        metadata = _BUILT_IN | ({"providerCallId": extra.id} if extra.id and extra.id != id else {})
-        events = call_events(position["messageId"], id, extra.name, extra.arguments or {}, metadata)
+    log_id = position["callId"]
+    events = []
+    if extra.tool_name:
+        has_other_id = extra.call_id and extra.call_id != log_id
+        metadata = _BUILT_IN_METADATA | ({"providerCallId": extra.call_id} if has_other_id else {})
+        events = call_events(position["messageId"], log_id, extra.tool_name, extra.arguments or {}, metadata)
     if extra.result is not None:
         failure = {"failed": True} if extra.has_failed else {}
-        events.append(result_event(id, as_text(_readable(extra.result)), _BUILT_IN | failure))
+        events.append(result_event(log_id, as_text(_without_opaque_data(extra.result)), _BUILT_IN_METADATA | failure))
     return events
 
 
-def _readable(value: Any) -> Any:
+def _without_opaque_data(value: Any) -> Any:
     """Returns a copy without encrypted fields and base64 data, which stay only in the step record."""
     if isinstance(value, list):
-        return [*map(_readable, value)]
+        return [*map(_without_opaque_data, value)]
     if not isinstance(value, dict):
         return value
-    data = "data" if value.get("type") == "base64" else None
-    return {name: _readable(one) for name, one in value.items() if name != data and not name.startswith("encrypted_")}
+    base64_field = "data" if value.get("type") == "base64" else None
+    readable_names = [name for name in value if name != base64_field and not name.startswith("encrypted_")]
+    return {name: _without_opaque_data(value[name]) for name in readable_names}

@@ -16,6 +16,7 @@ from .._runtime._threads import context_of_caller, running_loop, wait_in
 from .._step import current_attempt
 from .._steps._scope import current_framework
 from .._warnings import warn_once
+from ._unused_transport_warning import TransportUse
 
 T = TypeVar("T")
 
@@ -34,6 +35,20 @@ def run_of_caller() -> Run[Any] | None:
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
     if not bound_scope and not is_in_adapter:
         _warn_of_other_agents(run._execution.held_run if run else None)
+    return run
+
+
+def run_for_model_request() -> Run[Any] | None:
+    """Returns the run in which the caller's request to a model becomes a step, or None if it passes through."""
+    run = run_of_caller()
+    if not run:
+        return None
+    run._execution.singleton(TransportUse).has_request = True  # turns off the warning about an unused transport
+    context = context_of_caller()
+    # `enclosing` is a generator that reads context variables, so it must be consumed in the caller's context.
+    enclosing_attempts = context.run(list, run._execution.scopes.enclosing())
+    if current_framework in context or any(attempt.is_model_call for attempt in enclosing_attempts):
+        return None  # an adapter or another transport stores the reply, and counts its tokens
     return run
 
 

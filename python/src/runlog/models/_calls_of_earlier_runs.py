@@ -1,42 +1,28 @@
-"""Finds the tool calls that earlier runs of the thread have left without a result.
+"""Lists the tool calls that earlier runs of the thread have left without a result.
 
 A run can end before a tool has run, usually with an interrupt that asks for an approval. A later run then executes the
-tool, or stores a denial as its result. This module lists those tool calls, each with the state of its interrupt.
-
-An "older host" below is one with an older version of this package. It treated fewer payloads as denials, and a new
-host must replay the steps that it has begun.
+tool, or stores a denial as its result. For that, it needs each open tool call with the state of its interrupt.
 """
 
 import asyncio
-from contextlib import suppress
 from typing import NamedTuple
 
 from .._api_types import JsonObject
-from .._approval_payload import denies, has_approved_value
-from .._call_ids import logged_id, without_suffix
-from .._cluster._nodes import run_path
-from .._decisions import Decision, read_decisions
-from .._errors import RunlogError, StepFailed
-from .._events import result_event
-from .._step import Step
+from .._errors import RunlogError
 from .._steps._execution import Execution
-from .._steps._function_step import perform
 from .._steps._scope import escape
-from ._wire import objects_in
-
-# "denied", "approved", "cancelled": this run has that decision. "closed": another run has resolved the interrupt.
-# "pending", "expired": nobody has decided. If a tool call has several interrupts, the first state in this list counts.
-_INTERRUPT_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
+from ._provider_json import objects_in
+from ._tool_call_interrupts import UNDECIDED_STATES, ToolCallInterrupts, state_of_call
 
 
 class EarlierCall(NamedTuple):
-    """A call of an earlier run to which this run may give a result."""
+    """A tool call of an earlier run to which this run may give a result."""
 
     id: str
     name: str
     arguments: str
     interrupt_state: str | None
-    """The state of the interrupt about this call, if it has one."""
+    """The state of the interrupt about this call, if it has one. `_tool_call_interrupts.py` lists the states."""
     has_begun: bool
     """Whether its tool began in a run that did not finish. The step continues that work, or returns its result."""
     is_due: bool
@@ -47,25 +33,33 @@ class EarlierCall(NamedTuple):
         """The name of the step of its tool."""
         return f"tool:{escape(self.id)}"
 
+    @property
+    def is_denied(self) -> bool:
+        """Whether this run denies or cancels its interrupt."""
+        return self.interrupt_state in ("denied", "cancelled")
+
+
+class _CallInTranscript(NamedTuple):
+    function: JsonObject
+    """The call's `name` and `arguments`."""
+    is_in_last_reply: bool
+
 
 class EarlierCalls:
-    """The calls of earlier runs, read once. Use it only in the host's event loop."""
+    """The open tool calls of earlier runs, read once. Use it only in the host's event loop."""
 
     def __init__(self, execution: Execution) -> None:
+        self.interrupts = ToolCallInterrupts(execution)
         self._execution = execution
         self._calls: list[EarlierCall] | None = None
         self._lock = asyncio.Lock()  # parallel tools keep their order
-        self.denied: set[str] = set()
-        """After `all`: the calls that this run's decisions deny. A tool that has begun must not run again."""
-        self.unclear: set[str] = set()
-        """The calls with a decision that is neither an approval nor a denial."""
 
     async def all(self) -> list[EarlierCall]:
         """Returns the calls, those of the newest message first."""
         async with self._lock:
             if self._calls is None:
                 try:
-                    self._calls = await self._read()
+                    self._calls = await self._read_open_calls()
                 except RunlogError as error:
                     # A ticket can be limited to this run. The host then cannot read earlier runs, and ignores them.
                     if error.code != "forbidden":
@@ -74,119 +68,50 @@ class EarlierCalls:
             return self._calls
 
     async def undecided_interrupt_about(self, call_id: str) -> str | None:
-        """For a tool call that has a result, returns the state of its interrupt. None if this run decides on it."""
-        with_result = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
+        """For a tool call that has a result, returns the state of its newest interrupt. None if this run decides it."""
+        ids_with_result = [message.get("toolCallId") for message in self._earlier_messages()]
         async with self._lock:
-            interrupts = await self._read_interrupts([call_id]) if call_id in with_result else []
-        # Take the newest interrupt about the tool call. Interrupts about anything else have the id None.
-        state = next((state for id, state in interrupts if id), None)
-        return state if state in ("pending", "expired", "closed") else None
+            interrupts = await self.interrupts.read([call_id]) if call_id in ids_with_result else []
+        newest_state = next((interrupt.state for interrupt in interrupts if interrupt.call_id), None)
+        return newest_state if newest_state in UNDECIDED_STATES else None
 
-    async def store_denials(self) -> JsonObject | None:
-        """Stores a denial as the result of each denied tool call.
-
-        Returns `{"runId", "at"}`: the offset up to which a prompt includes the results that this run has given to
-        earlier tool calls. It is None if there can be no such results. Reading the offset is a step, because a new host
-        would otherwise read a later offset, and build another prompt.
-        """
-        execution = self._execution
-        run_id = execution.held_run.run_id
-        calls = await self.all()
-        for call in calls:
-            # A tool that has begun may have had its effect, so its step gives the result instead.
-            if call.interrupt_state in ("denied", "cancelled") and not call.has_begun:
-                await self._deny(call.id)
-
-        async def position(_: Step) -> JsonObject:
-            run = await execution.nodes.read(run_path(run_id), retry_timeout=execution.held_run.retry_timeout)
-            return {"runId": run_id, "at": run["tail"]}
-
-        can_have_any = any(call.is_due or call.has_begun for call in calls)
-        return await perform(execution, "history:results", position) if can_have_any else None
-
-    async def _deny(self, call_id: str) -> None:
-        execution = self._execution
-        if self._has_begun("history:results") and not self._has_begun(f"denial:{call_id}"):
-            return  # an older host did not treat this decision as a denial
-
-        async def deny(step: Step) -> None:
-            # Skip the denial if this run has already published something for the tool call, or has begun its tool.
-            if call_id not in execution.has_result_by_call_id and call_id not in execution.begun_calls:
-                step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
-
-        with suppress(StepFailed):  # the log rejects it only if the call has a result
-            await perform(execution, escape(f"denial:{call_id}"), deny)
-
-    async def _read(self) -> list[EarlierCall]:
-        """Lists the tool calls of the branch that have no result, or whose tool an earlier run has left unfinished."""
+    async def _read_open_calls(self) -> list[EarlierCall]:
+        """Lists the tool calls that have no result, or whose tool an earlier run has left unfinished."""
         journal = self._execution.journal
-        messages = objects_in(self._execution.branch["messages"])
-        # A stored denial does not count as a result, so its tool call stays in the list.
-        with_result = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
-        # `earlier.tools` has the tools that began in runs which resumed the same interrupts, and did not complete.
-        begun = {tool.call_id for tool in journal.earlier_steps.tools}
-        replies = [one for one in reversed(messages) if one.get("role") == "assistant"]
-        # Each tool call by its id, with its age, which is the number of replies after it.
-        all_calls: dict[str, tuple[int, JsonObject]] = {}
-        for age, reply in enumerate(replies):
-            for call in objects_in(reply.get("toolCalls")):
-                all_calls[call.get("id", "")] = age, call
-        open_ids = [id for id in all_calls if id in begun or id not in with_result]
+        messages = self._earlier_messages()
+        ids_with_result = _ids_with_result(messages)
+        begun_ids = {tool.call_id for tool in journal.earlier_steps.tools}
+        call_by_id = _tool_calls_in(messages)
+        open_ids = [call_id for call_id in call_by_id if call_id in begun_ids or call_id not in ids_with_result]
+        if not open_ids:
+            return []
+        interrupts = await self.interrupts.read([*call_by_id])
+        return [
+            EarlierCall(
+                id=call_id,
+                name=call_by_id[call_id].function.get("name", ""),
+                arguments=call_by_id[call_id].function.get("arguments", ""),
+                interrupt_state=state_of_call(call_id, interrupts),
+                has_begun=call_id in begun_ids,
+                is_due=journal.has_decisions or call_by_id[call_id].is_in_last_reply,
+            )
+            for call_id in open_ids
+        ]
 
-        interrupts = await self._read_interrupts([*all_calls]) if open_ids else []
-        calls = []
-        for id in open_ids:
-            age, call = all_calls[id]
-            function = call.get("function") or {}
-            name, arguments = function.get("name", ""), function.get("arguments", "")
-            interrupt_state = next((state for state in _INTERRUPT_STATES if (id, state) in interrupts), None)
-            # `has_decisions` says that this run resumes interrupts.
-            is_due = journal.has_decisions or age == 0
-            calls.append(EarlierCall(id, name, arguments, interrupt_state, has_begun=id in begun, is_due=is_due))
-        return calls
+    def _earlier_messages(self) -> list[JsonObject]:
+        return objects_in(self._execution.branch["messages"])
 
-    async def _read_interrupts(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
-        """Returns the tool call's id and the state for each interrupt, the newest first.
 
-        The id is None if the interrupt is about none of `call_ids`. A provider can reuse an id. An interrupt with
-        that id is then taken to mean the first match in `call_ids`, which is the newest tool call.
-        """
-        decisions, earlier_interrupts = await read_decisions(self._execution)
-        by_interrupt = {one.id: one for one in decisions}
-        found = []
-        for entry in reversed(earlier_interrupts):
-            # `logged_id` hashes an id that is too long for the log. `without_suffix` removes the suffix, such as `--2`,
-            # that a transcript adds to a reused id.
-            named = logged_id(entry["interrupt"].get("toolCallId") or "")
-            call_id = next((id for id in call_ids if named in (id, without_suffix(id))), None)
-            # If several interrupts have the same id, only the newest one gets the decision.
-            decision = by_interrupt.pop(entry["interruptId"], None)
-            found.append((call_id, self._record_decision(call_id or "", entry, decision)))
-        return found
+def _ids_with_result(messages: list[JsonObject]) -> set[str | None]:
+    """Returns the ids of the tool calls that have a result. A stored denial does not count as one."""
+    return {message.get("toolCallId") for message in messages if not (message.get("metadata") or {}).get("denied")}
 
-    def _record_decision(self, call_id: str, entry: JsonObject, decision: Decision | None) -> str:
-        """Adds a call to `denied` or `unclear`, and returns the state of its interrupt."""
-        if not decision:
-            return str(entry["status"]) if entry["status"] in ("pending", "expired") else "closed"
-        if decision.is_cancel:
-            return "cancelled"
-        payload = decision.payload
-        if denies(payload):
-            self.denied.add(call_id)
-            return "approved" if self._was_misread(call_id, payload) else "denied"
-        if not decision.approves:
-            self.unclear.add(call_id)
-        return "approved"
 
-    def _was_misread(self, call_id: str, payload: object) -> bool:
-        """Returns whether an older host has begun a tool after a denial such as `{"approved": 0}`.
-
-        The agent must call that step again, or the run would diverge.
-        """
-        has_run = self._has_begun(f"tool:{call_id}") and not self._has_begun(f"denial:{call_id}")
-        return has_run and not has_approved_value(payload, False)
-
-    def _has_begun(self, step: str) -> bool:
-        """Returns whether a step with this name has begun in any scope."""
-        ending = f"/{escape(step)}#1"
-        return any(f"/{name}".endswith(ending) for name in self._execution.journal.attempt_counts)
+def _tool_calls_in(messages: list[JsonObject]) -> dict[str, _CallInTranscript]:
+    """Returns all tool calls by their ids, those of the newest reply first."""
+    newest_first = [message for message in reversed(messages) if message.get("role") == "assistant"]
+    call_by_id = {}
+    for index, reply in enumerate(newest_first):
+        for call in objects_in(reply.get("toolCalls")):
+            call_by_id[call.get("id", "")] = _CallInTranscript(call.get("function") or {}, is_in_last_reply=index == 0)
+    return call_by_id

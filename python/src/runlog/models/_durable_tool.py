@@ -21,8 +21,10 @@ from .._steps._function_step import StepOptions, perform
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
 from ._calls_of_earlier_runs import EarlierCalls
-from ._tool_call_matching import CALL_ID, ToolUse, durable_names, match_call
-from ._wire import without
+from ._expected_tool_calls import durable_tool_names
+from ._provider_json import without
+from ._tool_invocation import CALL_ID, ToolInvocation
+from ._tool_step_choice import choose_tool_step
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -85,27 +87,30 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         raise TypeError(f"durable_tool takes a function, not {type(fn).__name__}. {advice}")
     if inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn):
         raise TypeError("durable_tool cannot store what a generator yields. Return a list")
-    if not (name := name or getattr(fn, "__name__", None)):
+    name = name or getattr(fn, "__name__", None)
+    if not name:
         raise TypeError("durable_tool needs the option `name` for a function without one")
     tool = _Tool(fn, name, options)
-    durable_names.add(name)
+    durable_tool_names.add(name)
 
     @functools.wraps(fn)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
-        if not (run := run_of_caller()):
+        run = run_of_caller()
+        if not run:
             return await tool.call(arguments, named)
         caller = asyncio.get_running_loop()  # the tool's connections can belong to it
-        use = tool.use(arguments, named)
-        work = tool.perform(run._execution, use, lambda _: in_loop(caller, tool.call(arguments, named)))
+        invocation = tool.invocation_with(arguments, named)
+        work = tool.perform(run._execution, invocation, lambda _: in_loop(caller, tool.call(arguments, named)))
         # Steps run in the host's event loop, which can belong to another thread than the caller's.
         return await run._on_host(work)
 
     @functools.wraps(fn)
     def blocking(*arguments: Any, **named: Any) -> Any:
-        if not (run := run_of_caller()):
+        run = run_of_caller()
+        if not run:
             return tool.call(arguments, named)
-        use = tool.use(arguments, named)
-        work = tool.perform(run._execution, use, functools.partial(call, lambda _: tool.call(arguments, named)))
+        invocation = tool.invocation_with(arguments, named)
+        work = tool.perform(run._execution, invocation, functools.partial(call, lambda _: tool.call(arguments, named)))
         return wait_for(run, work, f"The synchronous tool {name}", "Make it async")
 
     return asynchronous if inspect.iscoroutinefunction(fn) else blocking
@@ -120,10 +125,11 @@ class _Tool:
     def call(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
         """Calls the function. It passes `tool_call_id` on only if the function accepts that argument."""
         parameters = self._signature.parameters
-        takes_id = CALL_ID in parameters or any(one.kind is one.VAR_KEYWORD for one in parameters.values())
+        has_kwargs = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values())
+        takes_id = CALL_ID in parameters or has_kwargs
         return self._fn(*arguments, **(named if takes_id else without(named, CALL_ID)))
 
-    def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> ToolUse:
+    def invocation_with(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> ToolInvocation:
         """Maps the arguments to their parameter names.
 
         It does not validate them, so the function raises its own error.
@@ -131,22 +137,23 @@ class _Tool:
         positional = dict(zip(self._signature.parameters, arguments, strict=False))
         # A function with `*args` can get more arguments than it has parameters. Keep them all under one name.
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
-        return ToolUse(self._name, positional | rest | named)
+        return ToolInvocation(self._name, positional | rest | named)
 
-    async def perform(self, execution: Execution, use: ToolUse, work: Callable[[Step], Awaitable[Any]]) -> Any:
+    async def perform(
+        self, execution: Execution, invocation: ToolInvocation, work: Callable[[Step], Awaitable[Any]]
+    ) -> Any:
         """Finds the model's call, and runs the tool as its step. Call this in the host's event loop."""
 
         @functools.wraps(self._fn)  # its annotation gives a stored result its types
         async def function(step: Step) -> Any:
             return await work(step)
 
-        # `name` is the name of the step. `call_id` is None if the result goes to no tool call of the conversation.
-        name, call_id = await match_call(execution, use)
+        step_name, call_id = await choose_tool_step(execution, invocation)
         # If this run's decision denies a call whose tool an earlier run has begun, the tool must not run again.
-        repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).denied
+        repeat = self._options.repeat and call_id not in execution.singleton(EarlierCalls).interrupts.denied_call_ids
         options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
         try:
-            return await perform(execution, name, function, options)
+            return await perform(execution, step_name, function, options)
         except StepFailed as failure:
             raised = failure.__cause__
             # A failure with a code, such as a timeout, comes from runlog and not from the tool. It stays a StepFailed.

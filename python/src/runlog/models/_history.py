@@ -14,7 +14,7 @@ from .._cluster._prompt import read_prompt
 from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
-from ._calls_of_earlier_runs import EarlierCalls
+from ._denied_tool_calls import store_denials
 from ._signed_thinking import EarlierThinking, is_as_signed, without_thinking
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
@@ -49,6 +49,29 @@ async def history_for(
     drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Set
     `thinking=False` if you change the history.
     """
+    _check_arguments(run, format, model)
+    query = {"format": format, "maxChars": max_chars, "model": model}
+    conversation = run._execution.branch["messages"]
+    # `_on_host` runs the work in the host's event loop, which can belong to another thread than the caller's.
+    prompt = await run._on_host(_read(run._execution, query, conversation))
+    messages, system = prompt["messages"], prompt.get("system")
+    if prompt["omitted"] and _has_only_instructions(messages):
+        raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
+    if format == "gemini":
+        return _for_gemini(messages, system)
+    if format == "anthropic":
+        if thinking and is_as_signed(messages, conversation):
+            # The transport later checks the thinking against the request's system prompt and tools.
+            run._execution.singleton(EarlierThinking).expect(conversation)
+        else:
+            messages = without_thinking(messages)
+    fields = {"input" if format == "responses" else "messages": messages}
+    if system:
+        fields["system"] = system
+    return fields
+
+
+def _check_arguments(run: object, format: object, model: object) -> None:
     if format not in get_args(Format):
         raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
     if not isinstance(run, Run):
@@ -56,31 +79,16 @@ async def history_for(
     if model is not None and not (isinstance(model, str) and model):
         raise TypeError(f"model must be the name of a model, not {model!r}")
 
-    query = {"format": format, "maxChars": max_chars, "model": model}
-    conversation = run._execution.branch["messages"]
-    # `_on_host` runs the work in the host's event loop, which can belong to another thread than the caller's.
-    prompt = await run._on_host(_read(run._execution, query, conversation))
-    messages, system = prompt["messages"], prompt.get("system")
-    # If messages were left out and only instructions remain, not even the newest message has fitted.
-    if prompt["omitted"] and all(one.get("role") in ("system", "developer") for one in messages):
-        raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
-    if format == "gemini":
-        return _for_gemini(messages, system)
-    if format == "anthropic" and not (thinking and is_as_signed(messages, conversation)):
-        # The caller wants no thinking, or Anthropic would reject it because the messages before it have changed.
-        messages = without_thinking(messages)
-    elif format == "anthropic":
-        # Keep the thinking. The transport later checks it against the request's system prompt and tools.
-        run._execution.singleton(EarlierThinking).expect(conversation)
-    return {"input" if format == "responses" else "messages": messages} | ({"system": system} if system else {})
+
+def _has_only_instructions(messages: list[JsonObject]) -> bool:
+    return all(message.get("role") in ("system", "developer") for message in messages)
 
 
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with placeholders for the attachments that the model has rejected."""
     nodes, held_run = execution.nodes, execution.held_run
     # `end` is the offset up to which the prompt includes the results that this run has given to earlier tool calls.
-    end = await execution.singleton(EarlierCalls).store_denials() or {}
-    # `view` has the query parameters that select this run's conversation.
+    end = await store_denials(execution) or {}
     query = query | execution.branch_query | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     # While the prompt is read, prefetch the data that `read_rejected` needs.
     ahead = asyncio.create_task(read_ahead(execution, conversation))
@@ -92,7 +100,9 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
         await asyncio.gather(ahead, return_exceptions=True)
 
     # The prompt shows a model's own pictures as attachments of user messages, so a provider can reject them, too.
-    visible = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
+    visible = []
+    for message in conversation:
+        visible.append(_as_attachment(message) if message.get("id") in prompt["pictures"] else message)
     rejected = await read_rejected(execution, visible if files_in(prompt["messages"]) else [], query["model"])
     if references := [_reference_to(visible[file.index], file.part) for file in rejected.files if file.rejection]:
         # Read the prompt again. The node then puts placeholders at these parts.
@@ -109,8 +119,8 @@ def _as_attachment(activity: JsonObject) -> JsonObject:
 
 def _reference_to(message: JsonObject, part: JsonObject) -> str:
     """Names a part of a message in the query `leftOut`: a hash of the message's id, and the index of the part."""
-    at = next(at for at, one in enumerate(message["content"]) if one is part)
-    return f"{hashlib.sha256(message['id'].encode(errors='replace')).hexdigest()[:8]}.{at}"
+    index = next(index for index, candidate in enumerate(message["content"]) if candidate is part)
+    return f"{hashlib.sha256(message['id'].encode(errors='replace')).hexdigest()[:8]}.{index}"
 
 
 def _for_gemini(contents: list[JsonObject], system: str | None) -> JsonObject:

@@ -28,7 +28,7 @@ class LiveEvents:
         self._text_part: Hashable = None  # the part to which the current text message belongs
         self._first_id = attempt.text.id if attempt else ""
         self._message_count = 1  # the ids of later messages are `_first_id` with this number
-        self._tools: set[str] = set()  # the parts for which `tool` has reserved a parent
+        self._parts_with_tool_position: set[str] = set()
         self.parents: list[str] = []
         """The ids of the messages that have the calls of built-in tools, in their order."""
 
@@ -60,13 +60,13 @@ class LiveEvents:
             event = {"subtype": "message", "entityId": id, "encryptedValue": value}
             self._attempt.events.append({"type": "REASONING_ENCRYPTED_VALUE", **event})
 
-    def tool(self, part: object = None) -> None:
+    def reserve_tool_position(self, part: object = None) -> None:
         """Reserves the current text message as the parent of a built-in tool call, once for each `part`.
 
         The events of the tool call are written later, together with the step record.
         """
-        if self._attempt and (part is None or str(part) not in self._tools):
-            self._tools.add(str(part))
+        if self._attempt and (part is None or str(part) not in self._parts_with_tool_position):
+            self._parts_with_tool_position.add(str(part))
             self._attempt.text.start()
             self.parents.append(self._attempt.text.id)
             self._text_part = object()  # equals no `part`, so later text begins another message

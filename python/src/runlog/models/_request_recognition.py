@@ -1,7 +1,7 @@
-"""Recognizes the HTTP requests that call a model, and reads their wire format, model and secrets.
+"""Recognizes the HTTP requests that call a model, and reads their API format, model and secrets.
 
-A wire format is the JSON dialect of a provider's API. The secrets are collected to redact them in stored errors.
-A "retrieval" is a GET request that polls for a response which OpenAI computes in the background.
+The secrets are collected to redact them in stored errors. A "poll" is a GET request for a response that OpenAI computes
+in the background.
 """
 
 import hashlib
@@ -12,27 +12,33 @@ from typing import Any, NamedTuple, TypedDict
 
 from .._api_types import JsonObject
 from .._events import dicts_in, parse_object
-from ._anthropic import Anthropic
-from ._chat_completions import Chat
-from ._gemini import Gemini
-from ._openai_responses import Responses
+from ._anthropic import AnthropicFormat
+from ._api_format import ApiFormat
+from ._chat_completions import ChatCompletionsFormat
+from ._gemini import GeminiFormat
+from ._openai_responses import ResponsesFormat
 from ._request_normalization import hash_forms
-from ._wire import WireFormat
 
-# The wire formats by the end of a path. The body must have one of the fields.
-_WIRES: dict[str, tuple[type[WireFormat], tuple[str, ...]]] = {
-    "/chat/completions": (Chat, ("messages",)),
-    "/responses": (Responses, ("model", "prompt", "input")),
-    "/messages": (Anthropic, ("messages",)),
-    ":rawPredict": (Anthropic, ("anthropic_version",)),
-    ":streamRawPredict": (Anthropic, ("anthropic_version",)),
-    "/invoke": (Anthropic, ("anthropic_version",)),
-    ":generateContent": (Gemini, ("contents",)),
-    ":streamGenerateContent": (Gemini, ("contents",)),
+
+class _Endpoint(NamedTuple):
+    api_format: type[ApiFormat]
+    body_fields: tuple[str, ...]
+    """The body of a model call has at least one of these."""
+
+
+_ENDPOINT_BY_PATH_ENDING = {
+    "/chat/completions": _Endpoint(ChatCompletionsFormat, ("messages",)),
+    "/responses": _Endpoint(ResponsesFormat, ("model", "prompt", "input")),
+    "/messages": _Endpoint(AnthropicFormat, ("messages",)),
+    ":rawPredict": _Endpoint(AnthropicFormat, ("anthropic_version",)),
+    ":streamRawPredict": _Endpoint(AnthropicFormat, ("anthropic_version",)),
+    "/invoke": _Endpoint(AnthropicFormat, ("anthropic_version",)),
+    ":generateContent": _Endpoint(GeminiFormat, ("contents",)),
+    ":streamGenerateContent": _Endpoint(GeminiFormat, ("contents",)),
 }
 _MODEL_IN_PATH = re.compile(r"/(?:models?|tunedModels|endpoints|deployments)/(?:arn:[^/]*/)?([^/:]+)")
-_BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
-_RETRIEVAL = re.compile(r"/responses/([^/]+)/?$")
+_BEDROCK_PATH = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
+_POLL_PATH = re.compile(r"/responses/([^/]+)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
 _SHORTEST_SECRET = 8
 
@@ -44,7 +50,7 @@ class _Started(TypedDict):
 
 
 class BackgroundResponse(_Started, total=False):
-    """The field `background` of a stored reply. `hasEnded` says that a retrieval has found the end."""
+    """The field `background` of a stored reply. `hasEnded` says that a poll has found the end."""
 
     hasEnded: bool
 
@@ -62,21 +68,24 @@ class Digests(NamedTuple):
 
 
 class ModelRequest:
-    """A request in one of the wire formats. Its `digests` name its step."""
+    """A request to a model in one of the known formats. Its `digests` name its step."""
 
-    def __init__(self, wire: type[WireFormat], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
-        self.wire, self.body = wire, body
-        self.retrieves: BackgroundResponse | None = None
-        """The background response that this request retrieves, if it does."""
+    def __init__(self, api_format: type[ApiFormat], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
+        self.api_format, self.body = api_format, body
+        self.polled_response: BackgroundResponse | None = None
+        """Set if this request is a poll."""
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
         self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
         self.wants_array = url.path.endswith(":streamGenerateContent") and url.params.get("alt") != "sse"
         """Whether the response must be a JSON array of frames, instead of server-sent events."""
         self._secrets = sorted(secrets, key=len, reverse=True)
-        # `turn` returns the texts of the last user message, and the number of tool results after it.
-        turn = wire(body).turn()
-        self.digests = Digests(digest(json.dumps(turn)), *(one[:8] for one in hash_forms(self.text)))
+        turn_digest = digest(json.dumps(self.new_reader().current_turn()))
+        self.digests = Digests(turn_digest, *(long_hash[:8] for long_hash in hash_forms(self.text)))
+
+    def new_reader(self) -> ApiFormat:
+        """Returns an object that reads this request and one reply to it, and publishes nothing."""
+        return self.api_format(self.body)
 
     def without_secrets(self, text: str) -> str:
         """Redacts the request's credentials in a text. Errors can quote a key."""
@@ -90,49 +99,51 @@ def may_call_model(request: Any) -> bool:
     path = str(request.url.path).rstrip("/")
     if path.endswith("/count-tokens:rawPredict"):  # on Vertex AI, counting tokens has the ending of a model call
         return False
-    if retrieved_id(request):
+    if polled_id(request):
         return True
-    return request.method == "POST" and (path.endswith(tuple(_WIRES)) or bool(_BEDROCK.search(path)))
+    has_model_path = path.endswith(tuple(_ENDPOINT_BY_PATH_ENDING)) or bool(_BEDROCK_PATH.search(path))
+    return request.method == "POST" and has_model_path
 
 
-def retrieved_id(request: Any) -> str | None:
-    """Returns the id of the response that a request retrieves, if it does."""
-    found = _RETRIEVAL.search(request.url.path) if request.method == "GET" else None
+def polled_id(request: Any) -> str | None:
+    """Returns the id of the response that a request polls for, if it is a poll."""
+    found = _POLL_PATH.search(request.url.path) if request.method == "GET" else None
     return found[1] if found else None
 
 
-def retrieval(request: Any, background: BackgroundResponse) -> ModelRequest:
-    """Returns the request for a response that the run has begun in the background."""
+def poll_request(request: Any, background: BackgroundResponse) -> ModelRequest:
+    """Parses a poll for a response that the run has begun in the background."""
     body = {"model": background["model"], "previous_response_id": background["id"], "background": True}
-    parsed = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
-    parsed.retrieves = background
+    parsed = ModelRequest(ResponsesFormat, request.url, body, _secrets_of(request, body))
+    parsed.polled_response = background
     return parsed
 
 
 def is_unsupported_bedrock_call(request: Any, content: bytes) -> bool:
     """Returns whether a request that is no `model_request` calls a model on Bedrock. Embeddings use `invoke`, too."""
-    found = _BEDROCK.search(request.url.path)
+    found = _BEDROCK_PATH.search(request.url.path)
     return bool(found and (found[1] != "invoke" or re.search(rb'"(messages|prompt)"\s*:', content)))
 
 
 def model_request(request: Any, content: bytes) -> ModelRequest | None:
     """Parses a request for which `may_call_model` holds. It returns None if the body is in no known format."""
     path = request.url.path.rstrip("/")
-    if not (known := next((known for end, known in _WIRES.items() if path.endswith(end)), None)):
+    endings = [ending for ending in _ENDPOINT_BY_PATH_ENDING if path.endswith(ending)]
+    if not endings:
         return None
-    wire, fields = known
+    api_format, body_fields = _ENDPOINT_BY_PATH_ENDING[endings[0]]
     body = parse_object(content) or {}
-    if not body.keys() & fields:
+    if not body.keys() & body_fields:
         return None
     # Other APIs also have paths that end with `/messages`, so Anthropic's format needs more evidence.
-    if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
+    if api_format is AnthropicFormat and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
         return None
-    return ModelRequest(wire, request.url, body, _secrets_of(request, body))
+    return ModelRequest(api_format, request.url, body, _secrets_of(request, body))
 
 
-def wire_named(name: str) -> type[WireFormat]:
+def api_format_named(name: str) -> type[ApiFormat]:
     """Returns the format of a stored reply."""
-    return next(wire for wire, _ in _WIRES.values() if wire.name == name)
+    return next(api_format for api_format, _ in _ENDPOINT_BY_PATH_ENDING.values() if api_format.name == name)
 
 
 def digest(text: str) -> str:
@@ -154,5 +165,5 @@ def _secrets_of(request: Any, body: JsonObject) -> set[str]:
 def _strings_in(body: JsonObject) -> list[tuple[str, str]]:
     """Returns the string settings and headers of the MCP servers in a request, which can contain credentials."""
     servers = dicts_in(body.get("tools"), body.get("mcp_servers"))
-    owners = dicts_in(servers, [one.get("headers") for one in servers])
-    return [item for owner in owners for item in owner.items() if isinstance(item[1], str)]
+    owners = dicts_in(servers, [server.get("headers") for server in servers])
+    return [(name, value) for owner in owners for name, value in owner.items() if isinstance(value, str)]

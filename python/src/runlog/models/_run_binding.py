@@ -23,7 +23,7 @@ from .._runtime._open_steps import bound_to
 from .._runtime._threads import context_of_caller
 from .._step import Step, current_attempt
 from .._steps._scope import current_framework
-from ._http_clients import HttpClients
+from ._httpx_client_cache import HttpxClientCache
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
 from ._unused_transport_warning import TransportUse
 
@@ -31,7 +31,7 @@ T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
 _CALLERS_SCOPE: Any = object()  # not None, which `current_step` returns outside steps
 _STOPPED = "the run or the step of this job has stopped on this host"
-_shared_clients = HttpClients()
+_shared_clients = HttpxClientCache()
 
 
 @with_checked_options
@@ -100,11 +100,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
     if isinstance(job, DurableTransport):
         if run:
             run._execution.singleton(TransportUse)  # creating it registers the warning about an unused transport
-        # Bind a copy, so that the given transport can still be bound to other runs.
-        transport = copy.copy(job)
-        for name in ("handle_request", "handle_async_request"):
-            setattr(transport, name, _bound(getattr(job, name), context, _reject_request))
-        return cast(T, transport)
+        return cast(T, _bound_transport(job, context))
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
         raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
     return cast(T, _bound(job, context, _reject_job))
@@ -126,8 +122,17 @@ def _context_of(scope: Run[Any] | Step | None) -> Context:
         context.run(current_attempt.set, scope._work)
     else:
         raise TypeError(f"the scope of a transport or a function is a run or a step, not {type(scope).__name__}")
-    is_in_scope = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
+    scope_variables = (run_of_agent, current_attempt, current_framework)
+    is_in_scope = all(caller.get(variable) is context.get(variable) for variable in scope_variables)
     return caller if is_in_scope else context
+
+
+def _bound_transport(transport: Any, context: Context) -> Any:
+    """Binds a copy, so that the given transport can still be bound to other runs."""
+    bound_copy = copy.copy(transport)
+    for name in ("handle_request", "handle_async_request"):
+        setattr(bound_copy, name, _bound(getattr(transport, name), context, _reject_request))
+    return bound_copy
 
 
 def _bound(job: Callable[..., Any], context: Context, reject: Callable[..., Any]) -> Callable[..., Any]:

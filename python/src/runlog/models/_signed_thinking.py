@@ -19,7 +19,7 @@ from .._api_types import JsonObject
 from .._events import object_in
 from .._steps._execution import Execution
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
-from ._wire import objects_in, text_of, without
+from ._provider_json import objects_in, text_of, without
 
 _SIGNED_FIELDS = ("role", "type", "text", "source", "id", "name", "input", "tool_use_id")  # the model reads these
 
@@ -32,15 +32,16 @@ class EarlierThinking:
 
     def expect(self, conversation: Iterable[Any]) -> None:
         """Records the setups of the thinking in the conversation before the run."""
-        self._setups |= {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
+        self._setups |= _digests_by_signature(conversation, SIGNED_WITH)
 
     def expect_stale(self, stored: JsonObject) -> None:
         """Marks the thinking of a replayed reply as stale, because the setup has changed since it was stored."""
         # The signature is in the `content` of a plain reply. In a stream, it is in a block's start or in its deltas.
-        streamed = [[frame.get("content_block"), *frame.get("deltas", ())] for frame in stored.get("frames", ())]
-        parts = objects_in([*stored.get("body", {}).get("content", ()), *(part for one in streamed for part in one)])
+        parts = [*stored.get("body", {}).get("content", ())]
+        for frame in stored.get("frames", ()):
+            parts += [frame.get("content_block"), *frame.get("deltas", ())]
         # "stale" equals the digest of no setup.
-        self._setups |= dict.fromkeys(map(_signature_in, parts), "stale")
+        self._setups |= dict.fromkeys(map(_signature_in, objects_in(parts)), "stale")
 
     def without_stale(self, request: JsonObject) -> JsonObject | None:
         """Returns a request without the tracked thinking if some of it has another setup. Otherwise returns None."""
@@ -68,7 +69,7 @@ def digest_of(messages: Any) -> str:
 
 def is_as_signed(messages: list[JsonObject], conversation: Iterable[Any]) -> bool:
     """Returns whether each thinking block of a prompt still follows the messages that it was signed with."""
-    signed = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_AFTER) for one in conversation}
+    signed = _digests_by_signature(conversation, SIGNED_AFTER)
     thinking = ((block, digest) for block, digest in _with_digests(messages) if _is_thinking(block))
     return all(signed.get(_signature_in(block)) in (None, digest) for block, digest in thinking)
 
@@ -94,6 +95,10 @@ def without_thinking(
 def _signature_in(block: JsonObject) -> str:
     """Returns the signature of a block in Anthropic's format. A redacted block has `data` instead."""
     return str(block.get("signature") or block.get("data"))
+
+
+def _digests_by_signature(conversation: Iterable[Any], metadata_field: str) -> dict[Any, str | None]:
+    return {_signature_of(message): (message.get("metadata") or {}).get(metadata_field) for message in conversation}
 
 
 def _signature_of(message: JsonObject) -> Any:

@@ -37,7 +37,7 @@ _AMBIGUOUS = (
 )
 
 
-class _Recorded(NamedTuple):
+class _RecordedStep(NamedTuple):
     """A model step that an earlier host has begun."""
 
     name: str
@@ -55,9 +55,8 @@ class StepNames:
         self._journal, self._replies = journal, replies
         entries = entries_of(journal.records_by_scope.get(prefix, ()))
         ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
-        # The recorded steps that no request on this host has taken yet.
-        self._open = [
-            _Recorded(entry.name, _digests_in(entry.name), at, ends.get(entry.name, math.inf))
+        self._untaken_steps = [
+            _RecordedStep(entry.name, _digests_in(entry.name), at, ends.get(entry.name, math.inf))
             for at, entry in enumerate(entries)
             if entry.kind == "call" and is_model_call(entry.name)
         ]
@@ -71,7 +70,7 @@ class StepNames:
 
         It raises `steps_diverged` where it would have to guess.
         """
-        is_changed = not any(step.digests == request for step in self._open)
+        is_changed = not any(step.digests == request for step in self._untaken_steps)
         if is_changed:
             await self._let_siblings_choose(request)
             self._check_reassigned(request)
@@ -115,18 +114,17 @@ class StepNames:
         finally:
             self._waiting -= Counter([request])
 
-    def _candidates(self, request: Digests) -> list[_Recorded]:
+    def _candidates(self, request: Digests) -> list[_RecordedStep]:
         """Returns the steps that fit best, without those that fit a waiting request better."""
-        free = [
-            step
-            for step in self._open
-            if (fit := _fit(request, step.digests)) >= self._least_fit(step)
-            and all(_fit(other, step.digests) <= fit for other in self._waiting)
-        ]
+        free = [step for step in self._untaken_steps if self._may_take(request, step)]
         best = max((_fit(request, step.digests) for step in free), default=0)
         return [step for step in free if _fit(request, step.digests) == best]
 
-    def _least_fit(self, step: _Recorded) -> int:
+    def _may_take(self, request: Digests, step: _RecordedStep) -> bool:
+        fit = _fit(request, step.digests)
+        return fit >= self._least_fit(step) and all(_fit(waiting, step.digests) <= fit for waiting in self._waiting)
+
+    def _least_fit(self, step: _RecordedStep) -> int:
         """Returns the minimum fit with which a request may take a recorded step.
 
         If a scope's history ends with model steps, a new host may discard them and send other requests. `droppable` has
@@ -138,30 +136,33 @@ class StepNames:
             return _SAME_SHAPE  # a reworded prompt may be the fix for the failure
         return _SAME_TURN
 
-    def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
+    def _take(self, request: Digests, candidates: list[_RecordedStep]) -> Digests:
         """Takes the first candidate, and returns its digests. It raises if the choice could mix up replies."""
         first = candidates[0]
         is_changed = first.digests != request
-        # Without a finished candidate, there is no stored reply to mix up.
-        if is_changed and any(step.ended_at < math.inf for step in candidates):
-            # The choice is a guess if another candidate began before the first had ended, so that their order is
-            # arbitrary, or if another waiting request wants the same step.
-            was_parallel = any(step.digests != first.digests and step.called_at < first.ended_at for step in candidates)
-            competitors = (other for other in self._waiting if other != request)
-            if was_parallel or any(first in self._candidates(other) for other in competitors):
+        has_stored_reply = any(step.ended_at < math.inf for step in candidates)
+        if is_changed and has_stored_reply:
+            if self._is_guess(request, candidates):
                 # A reply that may be discarded needs no guess: the request becomes a new step with its own name.
                 if first.name in self._replies.droppable | self._replies.dropped:
                     return request
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
             self._reassigned.append((first.digests, request))
-        self._open.remove(first)
+        self._untaken_steps.remove(first)
         return first.digests
+
+    def _is_guess(self, request: Digests, candidates: list[_RecordedStep]) -> bool:
+        """Returns whether the order of the candidates is arbitrary, or another waiting request wants the first one."""
+        first = candidates[0]
+        were_parallel = any(step.digests != first.digests and step.called_at < first.ended_at for step in candidates)
+        competitors = (waiting for waiting in self._waiting if waiting != request)
+        return were_parallel or any(first in self._candidates(competitor) for competitor in competitors)
 
 
 def earlier_replies(journal: Journal) -> list[JsonObject]:
     """Returns the replies that earlier hosts have stored, also inside steps that this host skips."""
     records = journal.finished.copy().items()  # any thread may call this
-    return [one["value"] for name, one in records if is_model_call(name) and "value" in one]
+    return [record["value"] for name, record in records if is_model_call(name) and "value" in record]
 
 
 def _digests_in(step: str) -> Digests:
@@ -172,4 +173,4 @@ def _digests_in(step: str) -> Digests:
 
 def _fit(request: Digests, recorded: Digests) -> int:
     """Returns how many digests agree, from the first."""
-    return next((at for at, one in enumerate(request) if one != recorded[at]), len(request))
+    return next((index for index, digest in enumerate(request) if digest != recorded[index]), len(request))

@@ -11,7 +11,9 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import object_in
-from ._wire import Input, Result, SentCall, SentReply, key_of, objects_in
+from ._api_format import ConversationEntry, ModelMessage, SentCall, ToolResult
+from ._provider_json import objects_in
+from ._tool_argument_similarity import fingerprint_of
 
 _DATA_URL = re.compile(r"data:([^;,]+)[^,]*;base64,")
 
@@ -19,11 +21,10 @@ _DATA_URL = re.compile(r"data:([^;,]+)[^,]*;base64,")
 class SentResult(NamedTuple):
     """A result, with what its request says about the call."""
 
-    result: Result
+    result: ToolResult
     call: SentCall | None
     """None if the provider keeps the conversation."""
-    is_newest: bool
-    """Whether no reply follows it."""
+    is_after_last_reply: bool
 
     @property
     def id(self) -> str | None:
@@ -31,36 +32,40 @@ class SentResult(NamedTuple):
         return self.result.id or (self.call.id if self.call else None)
 
     @property
-    def key(self) -> str | None:
+    def fingerprint(self) -> str | None:
         """A fingerprint of the tool call: its name and its arguments."""
-        return key_of(self.call.name, self.call.arguments) if self.call else None
+        return fingerprint_of(self.call.name, self.call.arguments) if self.call else None
 
 
-def results_in(inputs: Iterable[Input]) -> list[SentResult]:
+def results_in(conversation: Iterable[ConversationEntry]) -> list[SentResult]:
     """Gives each result of a request its call. Results without ids have the order of their calls."""
-    found: list[tuple[Result, SentCall | None]] = []
+    older_results: list[SentResult] = []
+    newest_results: list[SentResult] = []
     open_calls: list[SentCall] = []  # the tool calls of the latest reply that have no result yet
-    first_newest = 0  # the index in `found` of the first result after the latest reply
     is_same_reply = False
-    for input in inputs:
-        if isinstance(input, SentReply):
-            open_calls = [*open_calls, *input.calls] if is_same_reply else [*input.calls]
-            first_newest = len(found)
-        elif isinstance(input, Result):
-            call = next((one for one in open_calls if _is_result_of(input, one)), None)
-            if call:
-                open_calls.remove(call)
-            found.append((input, call))
+    for entry in conversation:
+        if isinstance(entry, ModelMessage):
+            open_calls = [*open_calls, *entry.calls] if is_same_reply else [*entry.calls]
+            older_results += (sent._replace(is_after_last_reply=False) for sent in newest_results)
+            newest_results = []
+        elif isinstance(entry, ToolResult):
+            newest_results.append(SentResult(entry, _remove_call_of(entry, open_calls), is_after_last_reply=True))
         # The Responses API has one item for each tool call, so consecutive items form one reply.
-        is_same_reply = isinstance(input, SentReply)
-    return [SentResult(result, call, at >= first_newest) for at, (result, call) in enumerate(found)]
+        is_same_reply = isinstance(entry, ModelMessage)
+    return older_results + newest_results
 
 
-def _is_result_of(result: Result, call: SentCall) -> bool:
-    return result.id == call.id if result.id and call.id else result.name == call.name
+def _remove_call_of(result: ToolResult, open_calls: list[SentCall]) -> SentCall | None:
+    """Removes and returns the first call with the result's id. If an id is missing, the tool's name decides."""
+    for call in open_calls:
+        is_match = result.id == call.id if result.id and call.id else result.name == call.name
+        if is_match:
+            open_calls.remove(call)
+            return call
+    return None
 
 
-def content_of(result: Result) -> str | list[JsonObject]:
+def content_of(result: ToolResult) -> str | list[JsonObject]:
     """Returns a text, or the parts of AG-UI if the result has a file."""
     given = result.content if isinstance(result.content, list) else [result.content]
     parts = [_file_in(part) or {"type": "text", "text": _text_in(part)} for part in given if part is not None]
@@ -91,10 +96,14 @@ def _file_in(part: Any) -> JsonObject | None:
         case "image" | "document" as kind if (source := object_in(part, "source")).get("type") != "text":
             sources = {"data": source.get("data"), "url": source.get("url"), "id": source.get("file_id")}
             return _file(kind, source.get("media_type"), provider="anthropic", **sources)
-    # The parts of Gemini have no `type`, and their fields can be in camel case or snake case.
+    return _gemini_file_in(part)
+
+
+def _gemini_file_in(part: JsonObject) -> JsonObject | None:
+    """The parts of Gemini have no `type`, and their fields can be in camel case or snake case."""
     for file in objects_in([part.get(name) for name in ("inlineData", "inline_data", "fileData", "file_data")]):
         mime_type = file.get("mimeType") or file.get("mime_type")
-        kind = next((one for one in ("image", "audio", "video") if str(mime_type).startswith(f"{one}/")), "document")
+        kind = next((kind for kind in ("image", "audio", "video") if str(mime_type).startswith(f"{kind}/")), "document")
         return _file(kind, mime_type, data=file.get("data"), url=file.get("fileUri") or file.get("file_uri"))
     return None
 

@@ -18,7 +18,6 @@ class TransportUse:
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self.has_request = False
-        # `last_checks` run when the agent has returned and its steps have ended.
         execution.final_checks.append(self._check)
 
     def _check(self) -> None:
@@ -28,9 +27,8 @@ class TransportUse:
         if self.has_request or has_interrupt or held_run.is_read_only or execution.fatal.error:
             return
         is_continued = held_run.lease_number > 1 or held_run.is_retry  # so it may have skipped all requests
-        if is_continued and any(
-            map(_MODEL_STEP.search, [*execution.journal.attempt_counts, *execution.journal.finished])
-        ):
+        recorded_steps = [*execution.journal.attempt_counts, *execution.journal.finished] if is_continued else []
+        if any(map(_MODEL_STEP.search, recorded_steps)):
             return
         warn_once(
             "run %s has ended, and transport_for has had no model request. If the run has called a model, its "

@@ -1,4 +1,4 @@
-"""The HTTP clients with which a durable transport sends its requests.
+"""Caches the httpx clients with which a durable transport sends its requests, so that they share connections.
 
 The program's own client calls the durable transport, which needs a second client to reach the provider. Unlike a
 client with a custom transport, this second client follows `HTTPS_PROXY`.
@@ -6,6 +6,7 @@ client with a custom transport, this second client follows `HTTPS_PROXY`.
 
 import asyncio
 import os
+import sys
 import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from http.cookiejar import CookieJar, DefaultCookiePolicy
@@ -18,31 +19,37 @@ T = TypeVar("T")
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
 
 
+def package_of(request: Any) -> Any:
+    """Returns the module httpx or httpx2, whichever has made a request. Both have the same interface."""
+    names = (cls.__module__.partition(".")[0] for cls in type(request).__mro__)
+    return sys.modules[next(name for name in names if name in ("httpx", "httpx2"))]
+
+
 class _ClientKey(NamedTuple):
     """What a client's connections belong to."""
 
     loop: asyncio.AbstractEventLoop | None
-    kind: str
+    class_name: str
     """`Client` or `AsyncClient`."""
     package: Any
     """The module httpx or httpx2."""
     process_id: int
 
 
-class HttpClients:
+class HttpxClientCache:
     """A cache with one client of each class for each process and event loop, because connections belong to these."""
 
     def __init__(self, transport: Any = None) -> None:
         self._transport, self._lock = transport, threading.Lock()
         self._clients: dict[_ClientKey, Any] = {}
 
-    def get(self, http: Any, kind: str) -> Any:
+    def get(self, http: Any, class_name: str) -> Any:
         """Returns a `Client` or an `AsyncClient` of httpx or httpx2."""
-        key = _ClientKey(self._loop_for(kind), kind, http, os.getpid())
+        key = _ClientKey(self._loop_for(class_name), class_name, http, os.getpid())
         with self._lock:
             if key not in self._clients or self._clients[key].is_closed:
                 self._drop_clients_of_closed_loops()
-                self._clients[key] = self._new_client(http, kind)
+                self._clients[key] = self._new_client(http, class_name)
             return self._clients[key]
 
     async def get_async(self, http: Any) -> Any:
@@ -64,26 +71,28 @@ class HttpClients:
             return await work
         return await outside_runs().run(asyncio.create_task, work)
 
-    def remove(self, kind: str) -> list[Any]:
+    def remove(self, class_name: str) -> list[Any]:
         """Returns the clients that the caller can close, and forgets them."""
         with self._lock:
-            loop = self._loop_for(kind)
-            keys = [key for key in self._clients if key.loop == loop and key.kind == kind]
+            loop = self._loop_for(class_name)
+            keys = [key for key in self._clients if key.loop == loop and key.class_name == class_name]
             return [self._clients.pop(key) for key in keys]
 
-    def _new_client(self, http: Any, kind: str) -> Any:
+    def _new_client(self, http: Any, class_name: str) -> Any:
         # Runs share a client. With cookies, a redirect would get those of other users.
         no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))
         limits = http.Limits(**_LIMITS)
-        client_class = getattr(http, kind)
+        client_class = getattr(http, class_name)
         return client_class(transport=self._transport, limits=limits, cookies=no_cookies)
 
     def _drop_clients_of_closed_loops(self) -> None:
-        self._clients = {key: one for key, one in self._clients.items() if not (key.loop and key.loop.is_closed())}
+        for key in [*self._clients]:
+            if key.loop and key.loop.is_closed():
+                del self._clients[key]
 
-    def _loop_for(self, kind: str) -> asyncio.AbstractEventLoop | None:
+    def _loop_for(self, class_name: str) -> asyncio.AbstractEventLoop | None:
         """Returns the event loop to which a client is tied. Only an async client with its own connections has one."""
-        return running_loop() if kind == "AsyncClient" and self._transport is None else None
+        return running_loop() if class_name == "AsyncClient" and self._transport is None else None
 
 
 async def _close_with_loop(client: Any) -> AsyncGenerator[None, None]:

@@ -1,0 +1,115 @@
+"""Finds the tool call of an earlier run for which a library invokes a durable tool.
+
+A run can end before a tool has run, usually with an interrupt that asks for a person's approval. A later run then
+invokes the tool. A tool call is "free" until an invocation "takes" it, by beginning the step that is named after the
+call. If no call matches for certain, the tool runs as a standalone step, which gives no call a result.
+"""
+
+from .._errors import RunlogError
+from .._steps._execution import Execution
+from .._warnings import warn_once
+from ._calls_of_earlier_runs import EarlierCall, EarlierCalls
+from ._scope_state import ScopeStates
+from ._tool_argument_similarity import leaves_of
+from ._tool_invocation import ID_ADVICE, ToolInvocation, ToolStep, are_interchangeable, not_approved_error
+
+
+class EarlierCallMatcher:
+    """Matches one invocation. Its methods raise if the tool call lacks its approval."""
+
+    def __init__(self, execution: Execution, invocation: ToolInvocation, calls: list[EarlierCall]) -> None:
+        self._execution = execution
+        self._scopes = execution.singleton(ScopeStates)
+        self._invocation = invocation
+        if calls:
+            self._scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
+        self._free_calls = [call for call in calls if self._is_free(call)]
+
+    def take_by_arguments(self) -> ToolStep:
+        """Takes the call that has the name and the arguments of the invocation, if there is one."""
+        name = self._invocation.name
+        best_calls = self._best_among([call for call in self._free_calls if call.name == name])
+        if not best_calls:
+            return self._invocation.standalone_step
+        # If only some of these calls have begun, a wrong guess would repeat the tool's effect or skip it.
+        if len({call.has_begun for call in best_calls}) > 1:
+            reason = f"Two calls of {name} have the same arguments, and an earlier run has begun one. {ID_ADVICE}."
+            raise self._execution.fail(RunlogError("ambiguous_call", reason))
+        return self.take(best_calls)
+
+    def take(self, best_calls: list[EarlierCall]) -> ToolStep:
+        """Takes the first of some calls that fit equally well, unless the result could go to the wrong one."""
+        call = best_calls[0]
+        is_new = not self._has_begun_anywhere(call)
+        if is_new and self._has_begun_as_standalone_step():
+            return self._invocation.standalone_step
+        self._check_available(call)
+        if is_new and not are_interchangeable(best_calls):
+            return self._invocation.standalone_step
+        if is_new and call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
+            advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
+            warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
+        self._scopes.take(call.step)
+        self._scopes.used_call_ids.add(call.id)
+        return ToolStep(call.step, call.id)
+
+    def _is_free(self, call: EarlierCall) -> bool:
+        """Returns whether no invocation has taken the call's step, and this host has not called it otherwise."""
+        return self._scopes.is_free(call.step) and not self._execution.scopes.count_of(call.step)
+
+    def _has_begun_anywhere(self, call: EarlierCall) -> bool:
+        """Returns whether the call's step has begun in an earlier run, or on an earlier host of this run."""
+        full_name = f"{self._scopes.current().prefix}{call.step}#1"
+        return call.has_begun or full_name in self._execution.journal.attempt_counts
+
+    def _has_begun_as_standalone_step(self) -> bool:
+        """An older version of this package can have done that. The tool then keeps the step and its idempotency key."""
+        journal = self._execution.journal
+        full_name = self._scopes.next_full_name(self._invocation.standalone_step.name)
+        return full_name in journal.attempt_counts or full_name in journal.earlier_steps.function_steps
+
+    def _check_available(self, call: EarlierCall) -> None:
+        """Raises if the call is taken already, or lacks its approval."""
+        if call not in self._free_calls:
+            advice = "To try again, use the option retry"
+            raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
+        if not call.has_begun and call.interrupt_state not in (None, "approved"):
+            raise not_approved_error(call.id, call.interrupt_state)
+
+    def _best_among(self, calls: list[EarlierCall]) -> list[EarlierCall]:
+        """Returns the calls that match best.
+
+        The invocation must have all arguments of the call, because a program can also run a tool without a model.
+        """
+        distances = {call: self._invocation.distance_to(call) for call in calls}
+        candidates = self._likeliest_group([call for call in calls if distances[call].lacking == 0])
+        if not candidates:
+            if any(map(_is_approved, calls)):
+                warn_once(
+                    "a tool has other arguments than its approved call, so that call gets no result. %s", ID_ADVICE
+                )
+            return []
+        least_distance = min(distances[call] for call in candidates)
+        return [call for call in candidates if distances[call] == least_distance]
+
+    def _likeliest_group(self, calls: list[EarlierCall]) -> list[EarlierCall]:
+        """Returns the approved calls, or else those that need no approval, or else those that lack it."""
+        for is_in_group in (_is_approved, _may_run_without_approval, self._lacks_approval):
+            if group := [call for call in calls if is_in_group(call)]:
+                return group
+        return []
+
+    def _lacks_approval(self, call: EarlierCall) -> bool:
+        if call.interrupt_state in (None, "closed"):
+            return False
+        # A call without arguments would match any invocation. So it counts only if that has no arguments either.
+        return bool(leaves_of(call.arguments)) or not self._invocation.leaves
+
+
+def _is_approved(call: EarlierCall) -> bool:
+    return call.interrupt_state == "approved"
+
+
+def _may_run_without_approval(call: EarlierCall) -> bool:
+    """A call without an interrupt counts only if this run is expected to execute it, or to continue it."""
+    return not call.interrupt_state and (call.is_due or call.has_begun)

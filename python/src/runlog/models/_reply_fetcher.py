@@ -1,0 +1,91 @@
+"""One attempt of a model call's step: sends the request, and puts the reply into the conversation.
+
+A "silent" reply is stored, but kept out of the conversation. OpenAI can compute a response in the background, and the
+program then polls for it. Only the first poll that finds it finished counts as a new reply.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+
+from .._step import Attempt
+from .._steps._execution import Execution
+from ._background_responses import BackgroundResponses
+from ._built_in_tool_events import ExtraEvents
+from ._calls_of_earlier_runs import EarlierCalls
+from ._live_events import LiveEvents
+from ._reply_reading import ResponseReader
+from ._reply_record import StoredReply, calls_in
+from ._request_recognition import BackgroundResponse, ModelRequest
+from ._scope_state import ScopeStates
+from ._unique_tool_call_ids import assign_log_ids, replace_repeated_ids
+
+
+@dataclass
+class Exchange:
+    """One HTTP request to the provider, and the reader of its response."""
+
+    request: ModelRequest
+    attempt: Attempt
+    live_events: LiveEvents
+    reader: ResponseReader | None = None
+
+    @property
+    def is_new_reply(self) -> bool:
+        """Whether a reply has come that is published and counted."""
+        return bool(self.reader and self.reader.is_new_reply)
+
+    def receive(self, status: int, headers: Mapping[str, str]) -> ResponseReader:
+        """Takes the status and the headers of the provider's response, and returns the reader for its body."""
+        self.reader = ResponseReader(self.request, status, headers, self.live_events)
+        return self.reader
+
+
+Send = Callable[[Exchange], Awaitable[StoredReply]]
+"""Sends the request, and returns the result of `ResponseReader.finish`."""
+
+
+async def fetch_reply(
+    execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool
+) -> StoredReply:
+    """Returns the value for the step record. The text of the reply is published while it arrives."""
+    message_id = attempt.text.id
+    exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt))
+    stored = await _send_and_count_tokens(exchange, send)
+    if not exchange.is_new_reply:
+        if not request.polled_response:
+            _record_queued_response(execution, request, stored, is_silent=is_silent)
+        return stored
+    if request.polled_response:
+        stored["background"] = request.polled_response
+
+    replace_repeated_ids(request.body, stored, attempt.step.key, await execution.singleton(EarlierCalls).all())
+    assign_log_ids(request, stored, execution.singleton(ScopeStates).used_call_ids, attempt.step.key)
+    if is_silent:
+        return stored
+    execution.singleton(ExtraEvents).emit(attempt, exchange.live_events, request, stored)
+    for call in calls_in(request, stored):
+        attempt.call(str(call.id), call.name, call.arguments)
+    return stored | {"model": request.model, "messageId": message_id}
+
+
+async def _send_and_count_tokens(exchange: Exchange, send: Send) -> StoredReply:
+    try:
+        return await send(exchange)
+    except BaseException:
+        if exchange.request.polled_response and exchange.is_new_reply:
+            # The reply is lost, so the next poll must count as the first that finds the response finished.
+            exchange.request.polled_response["hasEnded"] = False
+        raise
+    finally:  # the tokens of a reply that breaks off count, too
+        if exchange.reader:
+            for usage in exchange.reader.usage():
+                exchange.attempt.count(usage)
+
+
+def _record_queued_response(
+    execution: Execution, request: ModelRequest, stored: StoredReply, *, is_silent: bool
+) -> None:
+    """Records the id of a response that the provider has only queued, so that the polls for it are recognized."""
+    background: BackgroundResponse = {"id": stored["body"].get("id"), "model": request.model, "isSilent": is_silent}
+    stored["background"] = background
+    execution.singleton(BackgroundResponses).by_id[background["id"]] = background.copy()
