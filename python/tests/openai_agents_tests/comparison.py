@@ -20,7 +20,9 @@ import ledger
 import runlog
 from feature_table import Row
 from runlog.openai_agents import invoke
-from runlog.testing._crashing_host import Host, Point, RunProbe
+from runlog.testing._crash_points import CrashPoint
+from runlog.testing._crashing_host import CrashingHost
+from runlog.testing._run_probe import RunProbe
 from stage import Stage
 
 SECRET = "SECRET"
@@ -68,7 +70,7 @@ class World:
         """The tokens that the log has counted."""
         self.reached: set[str] = set()
         self._kills = kills
-        self._host: Host | None = None
+        self._host: CrashingHost | None = None
         self._effects: dict[object, str] = {}
         self._known_entries = len(ledger.entries("mcp"))
 
@@ -84,11 +86,11 @@ class World:
     async def reach(self, point: str) -> None:
         """A point inside a model or a tool."""
         if host := self._host:
-            host.reach(Point("after", point, None, ""))
+            host.reach(CrashPoint("after", point, None, ""))
             if host.is_dead:
                 await asyncio.Event().wait()
 
-    def _dies_at(self, run_id: str, point: Point) -> bool:
+    def _dies_at(self, run_id: str, point: CrashPoint) -> bool:
         is_own = not point.part.startswith("step ")
         place = point.part if is_own else f"{run_id} {point.part}"
         if dies := (is_own or point.moment == "stored") and place not in self.reached:
@@ -137,7 +139,7 @@ class World:
 
         async def agent(run: runlog.Run) -> Any:
             if self._kills:
-                self._host = Host(functools.partial(self._dies_at, run.run_id))
+                self._host = CrashingHost(functools.partial(self._dies_at, run.run_id))
                 RunProbe(self._host, run._execution, None)
                 run._execution.fatal.has_short_grace = False  # the machine can be slow
             options = feature.options(self)

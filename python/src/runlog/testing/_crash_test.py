@@ -6,8 +6,7 @@ report. They also show which step names and idempotency keys are "fixed", which 
 
 import itertools
 import warnings
-from collections import Counter
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal, get_args
@@ -16,10 +15,11 @@ from .._durations import seconds_of
 from .._run import Agent
 from .._summary import Summarize
 from .._typed import AnyAgent, input_fields
-from ._crashing_host import Point
+from ._agent_under_test import Agents, AgentUnderTest
+from ._crash_points import CrashPoint, CrashPointIds, describe_first_difference
 from ._effects import Effect
 from ._test_cluster import TestCluster, jump
-from ._trial import Agents, Subject, Trial
+from ._trial import Trial
 from ._trial_diff import difference_of
 from ._trial_report import Report
 from ._trial_scheduler import Ending, TrialScheduler
@@ -80,124 +80,119 @@ async def crash_test(
 
     It finds steps in a loop over a set of strings, but not in a loop over a list that was made from such a set.
     """
+    _check_options(create, answer, status, concurrency)
+    fields = input_fields({} if input is None else input, agent, metadata)
+    input = fields["input"]
+    if not isinstance(input, dict):
+        raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
+    tested = AgentUnderTest(create, agent, input, fields["metadata"], answer, agents or {}, summarize)
+    seconds = seconds_of(timeout, "timeout")
+    async with TestCluster() as cluster:
+        scheduler = TrialScheduler(cluster, await jump(cluster.url, 0), seconds)
+        try:
+            test = _CrashTest(scheduler, lambda dies_at: Trial(cluster.log, tested, dies_at))
+            return CrashTestResult(await test.run(concurrency, status))
+        finally:
+            await scheduler.close()
+
+
+def _check_options(create: object, answer: object, status: object, concurrency: object) -> None:
     if not callable(create) or not (answer is None or callable(answer)):
         raise TypeError("the first argument of crash_test and `answer` must be functions")
     if status is not None and status not in get_args(_Status):
         raise ValueError(f"status must be one of {', '.join(get_args(_Status))}, not {status!r}")
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-    fields = input_fields({} if input is None else input, agent, metadata)
-    input = fields["input"]
-    if not isinstance(input, dict):
-        raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
-    subject = Subject(create, agent, input, fields["metadata"], answer, agents or {}, summarize)
-    seconds = seconds_of(timeout, "timeout")
-    async with TestCluster() as cluster:
-        scheduler = TrialScheduler(cluster, await jump(cluster.url, 0), seconds)
-        try:
-            test = _CrashTest(scheduler, lambda dies_at: Trial(cluster.log, subject, dies_at))
-            return CrashTestResult(await test.run(concurrency, status))
-        finally:
-            await scheduler.close()
 
 
 class _CrashTest:
     """Runs the trials. `new_trial` gets a function that says at which point the trial's first host dies."""
 
-    def __init__(self, scheduler: TrialScheduler, new_trial: Callable[[Callable[[Point], bool]], Trial]) -> None:
+    def __init__(self, scheduler: TrialScheduler, new_trial: Callable[[Callable[[CrashPoint], bool]], Trial]) -> None:
         self._scheduler, self._new_trial = scheduler, new_trial
 
     async def run(self, concurrency: int, status: _Status | None) -> int:
         """Returns the number of crashes that the agent has survived, or raises CrashTestFailed."""
-        first, wanted = await self._undisturbed()
-        last = wanted.last
-        if status not in (None, last.status):
-            why = "It ends with an interrupt. Pass answer." if last.status == "waiting" else last.error
-            outcome = f"{last.label or 'the run'} ends as {last.status}, not as {status}"
-            raise CrashTestFailed(f"Without a crash, {outcome}.\n{why}".rstrip())
-        second, other = await self._undisturbed()
-        if difference := difference_of(other, wanted, "in the first run"):
-            fork = _first_different_point(first.points, second.points)
+        first_trial, wanted = await self._run_without_crash()
+        _check_status(wanted, status)
+        second_trial, second_report = await self._run_without_crash()
+        if difference := difference_of(second_report, wanted, "in the first run"):
+            fork = describe_first_difference(first_trial.points, second_trial.points)
             raise CrashTestFailed(f"Two runs without a crash differ.\n{difference.text}\n{fork}{_SCRIPT_ADVICE}")
-        for run in wanted.runs:
-            is_expected = run is last and status is not None
-            if run.status == "failed" and not is_expected:
-                warning = f"in this crash test, {run.label or 'the run'} fails even without a crash: {run.error}"
-                warnings.warn(warning, stacklevel=3)
-        fixed_keys = [name for name, keys in wanted.keys.items() if keys == other.keys[name]]
-        # A point's `part` is the step or the graph node at which it lies, such as "step charge#1".
-        fixed_parts = {point.part for point in first.points} & {point.part for point in second.points}
-        point_ids = [*map(_PointIds(fixed_parts).of, first.points)]
-        untried = (self._new_trial(_PointIds(fixed_parts).is_at(point_id)) for point_id in point_ids)
+        for warning in _unexpected_failures(wanted, status):
+            warnings.warn(warning, stacklevel=3)
+        fixed_keys = [name for name, keys in wanted.keys.items() if keys == second_report.keys[name]]
+        trials = self._trial_for_each_point(first_trial.points, second_trial.points)
+        return await self._run_with_crashes(trials, concurrency, wanted, fixed_keys)
 
-        # Keep up to `concurrency` trials running. After the first failure, start no more.
-        failures: dict[Trial, str | None] = {}  # in the order of the points
-        while True:
-            free_slots = 0 if any(failures.values()) else concurrency - self._scheduler.running
-            new = list(itertools.islice(untried, free_slots))
-            failures |= dict.fromkeys(new)
-            await self._scheduler.start(new)
-            if not self._scheduler.running:
-                break
-            for trial, ending in (await self._scheduler.endings()).items():
-                failures[trial] = _failure_of(trial, ending, wanted, fixed_keys)
-        if failure := next(filter(None, failures.values()), None):
-            raise CrashTestFailed(failure)
-        return sum(trial.crash is not None for trial in failures)
-
-    async def _undisturbed(self) -> tuple[Trial, Report]:
-        """Runs a trial without a crash, and raises CrashTestFailed for the mistakes that it already shows."""
+    async def _run_without_crash(self) -> tuple[Trial, Report]:
+        """Runs one trial, and raises CrashTestFailed for the mistakes that it already shows."""
         trial = self._new_trial(lambda _: False)
         await self._scheduler.start([trial])
         ending = (await self._scheduler.endings())[trial]
         if isinstance(ending, str):
             raise CrashTestFailed(f"The run does not end.\n{ending}")
-        # `step_in_set` names a step that was called from a loop over a set of strings or the like.
-        if step := next((probe.step_in_set for probe in trial.probes if probe.step_in_set), None):
-            raise CrashTestFailed(
-                f"A loop over a set calls the step {step}.\n"
-                "The order of that set differs in each process, so a new host cannot follow the run. Use sorted()."
-            )
+        for probe in trial.probes:
+            if step := probe.set_loops.step_in_loop:
+                raise CrashTestFailed(
+                    f"A loop over a set calls the step {step}.\n"
+                    "The order of that set differs in each process, so a new host cannot follow the run. Use sorted()."
+                )
         has_no_steps = len(trial.points) <= 1  # the end of the run is always a point
-        if has_no_steps and trial.probes and (error := trial.probes[0].error):
-            raise CrashTestFailed("The agent raises an exception before its first step.") from error
+        if has_no_steps and trial.probes and trial.probes[0].error:
+            raise CrashTestFailed("The agent raises an exception before its first step.") from trial.probes[0].error
         return trial, ending
 
+    def _trial_for_each_point(self, points: list[CrashPoint], second_points: list[CrashPoint]) -> Iterator[Trial]:
+        """Takes the points of both trials without a crash. It creates each new trial only when that is needed."""
+        fixed_parts = {point.part for point in points} & {point.part for point in second_points}
+        point_ids = [*map(CrashPointIds(fixed_parts).next_id, points)]
+        return (self._new_trial(CrashPointIds(fixed_parts).matcher_for(point_id)) for point_id in point_ids)
 
-class _PointIds:
-    """Gives each point of a trial an id that is the same in all trials, also if parallel steps change their order."""
+    async def _run_with_crashes(
+        self, trials: Iterator[Trial], concurrency: int, wanted: Report, fixed_keys: Collection[str]
+    ) -> int:
+        """Keeps up to `concurrency` trials running. After a failure, it starts no more, and raises the earliest one."""
+        failure_by_trial: dict[Trial, str | None] = {}  # in the order of the points
+        while True:
+            free_slots = 0 if any(failure_by_trial.values()) else concurrency - self._scheduler.running
+            new_trials = list(itertools.islice(trials, free_slots))
+            failure_by_trial |= dict.fromkeys(new_trials)
+            await self._scheduler.start(new_trials)
+            if not self._scheduler.running:
+                break
+            for trial, ending in (await self._scheduler.endings()).items():
+                failure_by_trial[trial] = _failure_of(trial, ending, wanted, fixed_keys)
+        for failure in failure_by_trial.values():
+            if failure:
+                raise CrashTestFailed(failure)
+        return sum(trial.crash is not None for trial in failure_by_trial)
 
-    def __init__(self, fixed_parts: Collection[str]) -> None:
-        """`fixed_parts` has the steps and nodes whose names are the same in all trials. The others contain new ids."""
-        self._fixed_parts, self._counts = fixed_parts, Counter[object]()
 
-    def of(self, point: Point) -> object:
-        """Returns the id of the trial's next point: its kind, and how many points of that kind there have been."""
-        kind = point.moment, point.child, point.part if point.part in self._fixed_parts else "?"
-        self._counts[kind] += 1
-        return kind, self._counts[kind]
+def _check_status(report: Report, status: _Status | None) -> None:
+    last = report.last
+    if status not in (None, last.status):
+        why = "It ends with an interrupt. Pass answer." if last.status == "waiting" else last.error
+        outcome = f"{last.label or 'the run'} ends as {last.status}, not as {status}"
+        raise CrashTestFailed(f"Without a crash, {outcome}.\n{why}".rstrip())
 
-    def is_at(self, point_id: object) -> Callable[[Point], bool]:
-        """Returns a function that gets each point of a trial in order, and is true for the point with this id."""
-        return lambda point: self.of(point) == point_id
+
+def _unexpected_failures(report: Report, status: _Status | None) -> Iterator[str]:
+    """Yields a warning for each failed run, except for the one whose status the user has named."""
+    for run in report.runs:
+        is_expected = run is report.last and status is not None
+        if run.status == "failed" and not is_expected:
+            yield f"in this crash test, {run.label or 'the run'} fails even without a crash: {run.error}"
 
 
 def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collection[str]) -> str | None:
     """Returns the failure message for a trial, or None if the trial matches the expected report."""
-    after = f" after a crash {trial.crash}" if trial.crash else ""
+    after_crash = f" after a crash {trial.crash}" if trial.crash else ""
     if isinstance(ending, str):
-        return f"The run does not end{after}.\n{ending}"
-    there = "without a crash" if after else "in the first run"
-    if not (difference := difference_of(ending, wanted, there, fixed_keys)):
+        return f"The run does not end{after_crash}.\n{ending}"
+    difference = difference_of(ending, wanted, "without a crash" if after_crash else "in the first run", fixed_keys)
+    if not difference:
         return None
-    if not after:
+    if not after_crash:
         return f"Two runs without a crash differ.\n{difference.text}\n{_SCRIPT_ADVICE}"
-    return f"The run differs{after}.\n{difference.text}\n{difference.advice or _RULES_ADVICE}"
-
-
-def _first_different_point(first: list[Point], second: list[Point]) -> str:
-    """Describes the first point at which two trials without a crash differ, or returns ""."""
-    for one, other in zip(first, second, strict=False):
-        if one.line != other.line or (one.part != other.part and "tool:" not in one.part):
-            return f"One run is {one}, and the other is {other}.\n"
-    return ""
+    return f"The run differs{after_crash}.\n{difference.text}\n{difference.advice or _RULES_ADVICE}"

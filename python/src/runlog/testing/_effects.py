@@ -10,7 +10,7 @@ from .._runtime._agent_tasks import current_run
 from .._runtime._threads import context_of_caller
 from .._step import current_attempt
 from ._call_site import line_of_caller
-from ._crashing_host import Host
+from ._crashing_host import CrashingHost
 
 
 class Effect(Protocol):
@@ -25,7 +25,7 @@ class ReportedEffect(NamedTuple):
 
     name: str
     key: str | None
-    host: Host
+    host: CrashingHost
     run_id: str
     step: str | None
     line: str
@@ -44,7 +44,7 @@ class Effects:
     def __init__(self) -> None:
         self.all: list[ReportedEffect] = []
 
-    def add(self, host: Host, name: str, key: object) -> None:
+    def add(self, host: CrashingHost, name: str, key: object) -> None:
         """Records an effect, unless its host is dead."""
         if not isinstance(name, str) or not name:
             raise TypeError("effect needs a name, and the idempotency key if the effect has one")
@@ -59,37 +59,46 @@ class Effects:
 
     def keys_of(self, name: str) -> list[str]:
         """Returns one entry for each time that an effect has happened: its key, or "" for a call without a key."""
-        keys = [one.key for one in self.all if one.name == name]
+        keys = [effect.key for effect in self.all if effect.name == name]
         distinct_keys = {key for key in keys if key is not None}
         return list(distinct_keys) + [""] * keys.count(None)
 
     def line_of(self, name: str) -> str:
         """Returns the line of the last call."""
-        return next((one.line for one in reversed(self.all) if one.name == name), "")
+        return next((effect.line for effect in reversed(self.all) if effect.name == name), "")
 
     def of_interrupted_steps(self) -> list[str]:
         """Returns the names of the effects of the steps with `repeat=False` that a crash has cut off."""
-        return [
-            one.name
-            for one in self.all
-            if any(one.run_id == run and f"{one.step}/".startswith(f"{step}/") for run, step in one.host.interrupted)
-        ]
+        return [effect.name for effect in self.all if _is_in_interrupted_step(effect)]
 
     def find_repeated(self, name: str) -> RepeatedEffect | None:
         """Returns the line of an effect of the dead host that the new one has repeated, and the reason."""
-        calls = [one for one in self.all if one.name == name]
-        for first in reversed([one for one in calls if one.host.is_dead]):
-            again = [one for one in calls if not one.host.is_dead and (one.step, one.line) == (first.step, first.line)]
-            has_happened_twice = any(first.key is None or one.key != first.key for one in again)
-            if not has_happened_twice:
-                continue
-            if first.step is None:
-                advice = "It is outside steps, so each host repeats it. Put it into a step."
-            elif first.key is None:
-                advice = (
-                    f"It has no key, so the step {first.step} repeats it. Pass the step's key, or set repeat=False."
-                )
-            else:
-                advice = f"Its key changes when the step {first.step} runs again. Use the step's key."
-            return RepeatedEffect(first.line, advice)
+        effects = [effect for effect in self.all if effect.name == name]
+        before_crash = [effect for effect in effects if effect.host.is_dead]
+        after_crash = [effect for effect in effects if not effect.host.is_dead]
+        for first in reversed(before_crash):
+            if any(_repeats(later, first) for later in after_crash):
+                return RepeatedEffect(first.line, _advice_against_repeating(first))
         return None
+
+
+def _is_in_interrupted_step(effect: ReportedEffect) -> bool:
+    """Returns whether the effect is in a step that the crash has cut off, or in a step nested inside that."""
+    return any(
+        effect.run_id == step.run_id and f"{effect.step}/".startswith(f"{step.name}/")
+        for step in effect.host.interrupted_steps
+    )
+
+
+def _repeats(later: ReportedEffect, first: ReportedEffect) -> bool:
+    has_same_origin = (later.step, later.line) == (first.step, first.line)
+    has_same_key = first.key is not None and later.key == first.key
+    return has_same_origin and not has_same_key
+
+
+def _advice_against_repeating(effect: ReportedEffect) -> str:
+    if effect.step is None:
+        return "It is outside steps, so each host repeats it. Put it into a step."
+    if effect.key is None:
+        return f"It has no key, so the step {effect.step} repeats it. Pass the step's key, or set repeat=False."
+    return f"Its key changes when the step {effect.step} runs again. Use the step's key."

@@ -30,40 +30,58 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
     `fixed_keys` names the effects that always have the same keys.
     """
     if got.is_interrupted:
-        # A step with repeat=False was cut off, so the run may differ. Only that step's effects must not happen twice.
-        for name in got.effects.of_interrupted_steps():
-            if len(got.keys[name]) > len(wanted.keys.get(name, ())):
-                return Difference(_describe_counts(name, got, wanted, there), _REPEATED)
-        return None
+        return _in_interrupted_steps(got, wanted, there)
     if text := _in_runs(got.runs, wanted.runs, there):
         return Difference(text)
     for name in wanted.keys | got.keys:
-        keys, others = got.keys.get(name, []), wanted.keys.get(name, [])
-        if len(keys) != len(others):
-            repeated = got.effects.find_repeated(name) if len(keys) > len(others) else None
-            if repeated:
-                return Difference(_describe_counts(name, got, wanted, there, repeated.line), repeated.advice)
-            return Difference(_describe_counts(name, got, wanted, there))
-        if keys != others and name in fixed_keys:
-            key, other = _as_json(_without(keys, others)[0]), _as_json(_without(others, keys)[0])
-            return Difference(f'The effect "{name}"{got.effects.line_of(name)} has the key {key}, but {other} {there}.')
+        if difference := _in_effect(name, got, wanted, there, has_fixed_keys=name in fixed_keys):
+            return difference
+    return None
+
+
+def _in_interrupted_steps(got: Report, wanted: Report, there: str) -> Difference | None:
+    """If a step with `repeat=False` was cut off, the run may differ. Only that step's effects must not happen twice."""
+    for name in got.effects.of_interrupted_steps():
+        if len(got.keys[name]) > len(wanted.keys.get(name, ())):
+            return Difference(_describe_counts(name, got, wanted, there), _REPEATED)
+    return None
+
+
+def _in_effect(name: str, got: Report, wanted: Report, there: str, *, has_fixed_keys: bool) -> Difference | None:
+    got_keys, wanted_keys = got.keys.get(name, []), wanted.keys.get(name, [])
+    if len(got_keys) != len(wanted_keys):
+        repeated = got.effects.find_repeated(name) if len(got_keys) > len(wanted_keys) else None
+        if repeated:
+            return Difference(_describe_counts(name, got, wanted, there, repeated.line), repeated.advice)
+        return Difference(_describe_counts(name, got, wanted, there))
+    if got_keys != wanted_keys and has_fixed_keys:
+        got_key = _as_json(_without(got_keys, wanted_keys)[0])
+        wanted_key = _as_json(_without(wanted_keys, got_keys)[0])
+        line = got.effects.line_of(name)
+        return Difference(f'The effect "{name}"{line} has the key {got_key}, but {wanted_key} {there}.')
     return None
 
 
 def _in_runs(got: list[RunReport], wanted: list[RunReport], there: str) -> str | None:
-    """Pairs the runs by name and compares them. It skips cancelled children, whose progress depends on timing."""
-    cancelled = {run.label for run in (*got, *wanted) if run.label and run.status == "cancelled"}
-    left = [run for run in got if run.label not in cancelled]
-    for run in wanted:
-        if run.label in cancelled:
-            continue
-        same = next((one for one in left if one.label == run.label), None)
-        if not same:
-            return f"The test lacks {_cut(run.label)}, which exists {there}."
-        left.remove(same)
-        if text := _in_run(same, run, there):
-            return f"In {_cut(run.label)}: {text}" if run.label else text
-    return f"The test has {_cut(left[0].label)}, which does not exist {there}." if left else None
+    """Pairs the runs by their labels, and compares them."""
+    unpaired = _comparable_runs(got, wanted)
+    for wanted_run in _comparable_runs(wanted, got):
+        label = wanted_run.label
+        got_run = next((run for run in unpaired if run.label == label), None)
+        if not got_run:
+            return f"The test lacks {_cut(label)}, which exists {there}."
+        unpaired.remove(got_run)
+        if text := _in_run(got_run, wanted_run, there):
+            return f"In {_cut(label)}: {text}" if label else text
+    if unpaired:
+        return f"The test has {_cut(unpaired[0].label)}, which does not exist {there}."
+    return None
+
+
+def _comparable_runs(runs: list[RunReport], other_trial: list[RunReport]) -> list[RunReport]:
+    """Leaves out the children that either trial has cancelled, because their progress depends on timing."""
+    cancelled_labels = {run.label for run in (*runs, *other_trial) if run.label and run.status == "cancelled"}
+    return [run for run in runs if run.label not in cancelled_labels]
 
 
 def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
@@ -85,7 +103,8 @@ def _in_transcript(got: RunReport, wanted: RunReport, there: str) -> str | None:
     """Compares the messages. Their order counts only if neither run has parallel steps."""
     lacking, additional = _without(wanted.transcript, got.transcript), _without(got.transcript, wanted.transcript)
     if lacking and additional:
-        at, other = got.transcript.index(additional[0]), lacking[0]
+        index = got.transcript.index(additional[0])
+        wanted_message = lacking[0]
     elif lacking:
         return f"The transcript lacks the message {_as_json(lacking[0])}."
     elif additional:
@@ -93,8 +112,10 @@ def _in_transcript(got: RunReport, wanted: RunReport, there: str) -> str | None:
     elif got.transcript == wanted.transcript or got.has_parallel_steps or wanted.has_parallel_steps:
         return None
     else:
-        at, other = next((at, one) for at, one in enumerate(wanted.transcript) if one != got.transcript[at])
-    return f"Message {at + 1} of the transcript is {_as_json(got.transcript[at])}, but {_as_json(other)} {there}."
+        index = _first_different_index(got.transcript, wanted.transcript)
+        wanted_message = wanted.transcript[index]
+    got_message = got.transcript[index]
+    return f"Message {index + 1} of the transcript is {_as_json(got_message)}, but {_as_json(wanted_message)} {there}."
 
 
 def _describe_counts(name: str, got: Report, wanted: Report, there: str, line: str = "") -> str:
@@ -110,9 +131,13 @@ def _first_change(got: Any, wanted: Any, path: str) -> tuple[str, Any, Any]:
         name = next(name for name in wanted if got[name] != wanted[name])
         return _first_change(got[name], wanted[name], f"{path}[{name!r}]")
     if isinstance(got, list) and isinstance(wanted, list) and len(got) == len(wanted):
-        at = next(at for at, one in enumerate(wanted) if one != got[at])
-        return _first_change(got[at], wanted[at], f"{path}[{at}]")
+        index = _first_different_index(got, wanted)
+        return _first_change(got[index], wanted[index], f"{path}[{index}]")
     return path, got, wanted
+
+
+def _first_different_index(got: list[Any], wanted: list[Any]) -> int:
+    return next(index for index, item in enumerate(wanted) if item != got[index])
 
 
 def _without(values: list[Any], others: list[Any]) -> list[Any]:

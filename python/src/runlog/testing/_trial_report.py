@@ -1,22 +1,19 @@
 """The report of a trial of a crash test: the statuses, results, transcripts and effects of its runs.
 
-Ids are new in each trial, so the report replaces them. Two reports can then be compared.
+A trial is one execution of the agent, including its child runs and the runs that resume its interrupts. Ids are new in
+each trial, so the report masks them. Two reports can then be compared.
 """
 
-import dataclasses
 import json
-import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import describe
 from ._effects import Effects
+from ._id_masking import IdMasker
 from ._trial import Trial
-
-_SHORTEST_ID = 8  # a shorter id comes from a scripted model. It is not replaced, because it could match ordinary text
-_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")  # the memory address in a default `repr`
 
 
 @dataclass(frozen=True)
@@ -52,72 +49,41 @@ class Report:
 
 async def report_of(trial: Trial) -> Report:
     """Reads the runs of a trial that has ended."""
-    transcripts: dict[str, list[JsonObject]] = {}  # by run id
+    reporter = _RunReporter(trial, await _read_transcripts(trial), await _read_open_interrupts(trial))
+    run_reports = []
+    main_thread_reports = []
+    for run in trial.runs:
+        run_report = await reporter.report(run)
+        run_reports.append(run_report)
+        if run["threadId"] == trial.thread_id:
+            main_thread_reports.append(run_report)
+    return Report(
+        runs=sorted(run_reports, key=_sort_key),
+        last=main_thread_reports[-1],
+        effects=trial.effects,
+        keys=_masked_keys(trial.effects, reporter.ids),
+        is_interrupted=any(host.interrupted_steps for host in trial.hosts),
+    )
+
+
+async def _read_transcripts(trial: Trial) -> dict[str, list[JsonObject]]:
+    """Returns the messages of each run, by its id."""
+    transcripts: dict[str, list[JsonObject]] = {}
     for run in trial.runs:
         transcripts[run["runId"]] = (await trial.log.transcript(run["runId"]))["messages"]
+    return transcripts
+
+
+async def _read_open_interrupts(trial: Trial) -> list[JsonObject]:
     interrupts: list[JsonObject] = []
     for thread_id in {run["threadId"] for run in trial.runs if run["status"] == "waiting"}:
         interrupts += (await trial.log.thread(thread_id))["interrupts"]
-    messages = [message for transcript in transcripts.values() for message in transcript]
-    calls = {call["id"]: call["function"] for message in messages for call in message.get("toolCalls") or ()}
-    ids = _pattern_of(
-        [
-            *calls.keys(),
-            *transcripts.keys(),
-            *(run["threadId"] for run in trial.runs),
-            *(message["id"] for message in messages),
-            *(listed["interruptId"] for listed in interrupts),
-            *(key for probe in trial.probes for key in probe.keys),
-        ]
-    )
-
-    reports = []
-    for run in trial.runs:
-        run_id = run["runId"]
-        own_interrupts = [listed["interrupt"] for listed in interrupts if listed["runId"] == run_id]
-        reports.append(await _report_of_run(trial, run, transcripts[run_id], own_interrupts, calls, ids))
-    in_main_thread = [
-        report for report, run in zip(reports, trial.runs, strict=True) if run["threadId"] == trial.thread_id
-    ]
-    last = in_main_thread[-1]
-    reports.sort(key=_sort_key)
-
-    effect_names = dict.fromkeys(effect.name for effect in trial.effects.all)
-    keys = {name: sorted(_plain(trial.effects.keys_of(name), ids)) for name in effect_names}
-    is_interrupted = any(host.interrupted for host in trial.hosts)
-    return Report(reports, last, trial.effects, keys, is_interrupted)
+    return interrupts
 
 
-async def _report_of_run(
-    trial: Trial,
-    run: JsonObject,
-    messages: list[JsonObject],
-    interrupts: list[JsonObject],
-    calls: JsonObject,
-    ids: re.Pattern[str],
-) -> RunReport:
-    """`calls` has the function of each tool call in the trial, by the call's id."""
-    status = run["status"]
-    probes = [probe for probe in trial.probes if probe.held_run.run_id == run["runId"]]
-    error: JsonObject = {}
-    if status == "failed":  # the list of runs lacks the error
-        details = await trial.log.run(run["runId"])
-        if details:
-            error = dict(details.get("error") or {})
-    raised = probes[-1].error if probes else None
-    result = probes[-1].result if probes and status == "completed" else None
-    if status == "cancelled" or error.get("code") == "run_timeout":
-        messages = []  # timing decides how far the run has come
-    return RunReport(
-        label=_name_of(trial, run, ids),
-        status=status,
-        code=error.get("code"),
-        result=_plain(result, ids),
-        transcript=_plain([_comparable_message(message, calls) for message in messages], ids),
-        interrupts=_plain([_comparable_interrupt(interrupt, calls) for interrupt in interrupts], ids),
-        error=describe(raised) if raised and error else error.get("message", ""),
-        has_parallel_steps=any(probe.has_parallel_steps for probe in probes),
-    )
+def _masked_keys(effects: Effects, ids: IdMasker) -> dict[str, list[str]]:
+    names = dict.fromkeys(effect.name for effect in effects.all)
+    return {name: sorted(ids.mask(effects.keys_of(name))) for name in names}
 
 
 def _sort_key(report: RunReport) -> tuple[str, str, str, list[str]]:
@@ -125,54 +91,87 @@ def _sort_key(report: RunReport) -> tuple[str, str, str, list[str]]:
     return report.label, report.status, repr(report.result), sorted(map(repr, report.transcript))
 
 
-def _name_of(trial: Trial, run: JsonObject, ids: re.Pattern[str]) -> str:
-    """Returns a name for a run that is the same in each trial. It is empty for the first run."""
-    thread = [one["runId"] for one in trial.runs if one["threadId"] == run["threadId"]]
-    decisions = thread.index(run["runId"])
-    after = f" after decision {decisions}" if decisions else ""
-    if run["threadId"] == trial.thread_id:
-        return f"the run{after}" if decisions else ""
-    input = {name: one for name, one in trial.inputs.get(thread[0], {}).items() if name not in ("runId", "threadId")}
-    child = f"the child {run['agent']}" if run.get("agent") else "the child"
-    return f"{child} with the input {json.dumps(_plain(input, ids), sort_keys=True, ensure_ascii=False)}{after}"
+class _RunReporter:
+    """Makes the reports of the runs of one trial."""
 
+    def __init__(self, trial: Trial, transcripts: dict[str, list[JsonObject]], interrupts: list[JsonObject]) -> None:
+        self._trial, self._transcripts, self._interrupts = trial, transcripts, interrupts
+        self._messages = [message for transcript in transcripts.values() for message in transcript]
+        self._function_by_call_id: JsonObject = {}
+        for message in self._messages:
+            for call in message.get("toolCalls") or ():
+                self._function_by_call_id[call["id"]] = call["function"]
+        self.ids = IdMasker(self._all_ids())
 
-def _comparable_interrupt(interrupt: JsonObject, calls: JsonObject) -> JsonObject:
-    call = calls.get(interrupt.get("toolCallId", ""))
-    return {"reason": interrupt.get("reason"), "message": interrupt.get("message"), "call": call}
+    async def report(self, run: JsonObject) -> RunReport:
+        """Takes an entry of the list of runs."""
+        probes = [probe for probe in self._trial.probes if probe.held_run.run_id == run["runId"]]
+        error = await self._read_error(run)
+        exception = probes[-1].error if probes else None
+        result = probes[-1].result if probes and run["status"] == "completed" else None
+        return RunReport(
+            label=self._label_of(run),
+            status=run["status"],
+            code=error.get("code"),
+            result=self.ids.mask(result),
+            transcript=self.ids.mask(self._comparable_transcript(run, error)),
+            interrupts=self.ids.mask(self._comparable_interrupts(run)),
+            error=describe(exception) if exception and error else error.get("message", ""),
+            has_parallel_steps=any(probe.has_parallel_steps for probe in probes),
+        )
 
+    def _all_ids(self) -> Iterator[str]:
+        yield from self._function_by_call_id
+        for run in self._trial.runs:
+            yield from (run["runId"], run["threadId"])
+        yield from (message["id"] for message in self._messages)
+        yield from (entry["interruptId"] for entry in self._interrupts)
+        for probe in self._trial.probes:
+            yield from probe.idempotency_keys
 
-def _comparable_message(message: JsonObject, calls: JsonObject) -> JsonObject:
-    """Returns what a reader sees of a message. Frameworks put ids and times into its metadata."""
-    visible = {name: message.get(name) for name in ("role", "name", "content", "error")}
-    visible |= {name: (message.get("metadata") or {}).get(name) for name in ("failed", "interrupted", "denied")}
-    visible["calls"] = [call["function"] for call in message.get("toolCalls") or ()]
-    visible["answers"] = calls.get(message.get("toolCallId", ""))
-    return {name: value for name, value in visible.items() if value}
+    async def _read_error(self, run: JsonObject) -> JsonObject:
+        """Returns the error of a failed run, which the list of runs lacks."""
+        if run["status"] != "failed":
+            return {}
+        details = await self._trial.log.run(run["runId"])
+        return dict(details.get("error") or {}) if details else {}
 
+    def _label_of(self, run: JsonObject) -> str:
+        """Returns a name for a run that is the same in each trial. It is empty for the first run."""
+        run_ids_of_thread = [entry["runId"] for entry in self._trial.runs if entry["threadId"] == run["threadId"]]
+        decision_count = run_ids_of_thread.index(run["runId"])
+        after_decision = f" after decision {decision_count}" if decision_count else ""
+        if run["threadId"] == self._trial.thread_id:
+            return f"the run{after_decision}" if decision_count else ""
+        child = f"the child {run['agent']}" if run.get("agent") else "the child"
+        return f"{child} with the input {self._describe_input(run_ids_of_thread[0])}{after_decision}"
 
-def _pattern_of(ids: Iterable[str]) -> re.Pattern[str]:
-    """Returns a pattern that matches each of the ids."""
-    longest_first = sorted({id for id in ids if len(id) >= _SHORTEST_ID}, key=len, reverse=True)
-    return re.compile("|".join(map(re.escape, longest_first)))
+    def _describe_input(self, run_id: str) -> str:
+        input = self._trial.inputs.get(run_id, {})
+        fields = {name: value for name, value in input.items() if name not in ("runId", "threadId")}
+        return json.dumps(self.ids.mask(fields), sort_keys=True, ensure_ascii=False)
 
+    def _comparable_transcript(self, run: JsonObject, error: JsonObject) -> list[JsonObject]:
+        if run["status"] == "cancelled" or error.get("code") == "run_timeout":
+            return []  # timing decides how far the run has come
+        return [self._comparable_message(message) for message in self._transcripts[run["runId"]]]
 
-def _plain(value: Any, ids: re.Pattern[str]) -> Any:
-    """Copies any value as JSON, with `<id>` instead of the ids that the pattern matches."""
-    if value is None or isinstance(value, int):
-        return value
-    if isinstance(value, float):
-        return value if value == value else "NaN"
-    if isinstance(value, str):
-        return ids.sub("<id>", value)
-    if isinstance(value, Mapping):
-        return {_plain(str(name), ids): _plain(one, ids) for name, one in value.items()}
-    if isinstance(value, list | tuple):
-        return [_plain(one, ids) for one in value]
-    if isinstance(value, set | frozenset):
-        return sorted((_plain(one, ids) for one in value), key=repr)
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {field.name: _plain(getattr(value, field.name), ids) for field in dataclasses.fields(value)}
-    if hasattr(value, "model_dump"):  # LangChain gives each message a new id
-        return _plain(value.model_dump(exclude={"id"} if type(value).__module__.startswith("langchain") else None), ids)
-    return _plain(_ADDRESS.sub("", repr(value)), ids)
+    def _comparable_message(self, message: JsonObject) -> JsonObject:
+        """Returns what a reader sees of a message. Frameworks put ids and times into its metadata."""
+        metadata = message.get("metadata") or {}
+        visible = {name: message.get(name) for name in ("role", "name", "content", "error")}
+        visible |= {name: metadata.get(name) for name in ("failed", "interrupted", "denied")}
+        visible["calls"] = [call["function"] for call in message.get("toolCalls") or ()]
+        visible["answers"] = self._function_by_call_id.get(message.get("toolCallId", ""))
+        return {name: value for name, value in visible.items() if value}
+
+    def _comparable_interrupts(self, run: JsonObject) -> list[JsonObject]:
+        interrupts = [entry["interrupt"] for entry in self._interrupts if entry["runId"] == run["runId"]]
+        return [
+            {
+                "reason": interrupt.get("reason"),
+                "message": interrupt.get("message"),
+                "call": self._function_by_call_id.get(interrupt.get("toolCallId", "")),
+            }
+            for interrupt in interrupts
+        ]

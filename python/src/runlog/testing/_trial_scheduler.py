@@ -9,6 +9,7 @@ import asyncio
 import functools
 import math
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from .._run import Run
 from ._test_cluster import LONGEST_SKIP, TestCluster, jump
@@ -24,18 +25,36 @@ _POLL_INTERVAL = 0.003
 _STUCK_TIME = 0.25
 
 
+class _Poll(NamedTuple):
+    """The state of all running trials at one moment."""
+
+    began_at: float
+    seconds_until_due: dict[Trial, float | None]
+    """None for a trial that works. Infinite for an idle one in which nothing is due."""
+    are_all_idle: bool
+
+    @property
+    def seconds_until_first_due(self) -> float:
+        return min((seconds for seconds in self.seconds_until_due.values() if seconds is not None), default=math.inf)
+
+    @property
+    def can_skip_time(self) -> bool:
+        return self.are_all_idle and self.seconds_until_first_due < math.inf
+
+
 class TrialScheduler:
     """Skips time only while all trials are idle, and only until something is due. So waits end in their real order."""
 
     def __init__(self, cluster: TestCluster, now: float, timeout: float) -> None:
         """`now` is the time of the log. A test can have frozen the clocks of the module `time`."""
         self._clock = asyncio.get_running_loop().time
-        self._ahead = now - self._clock()  # the offset from the event loop's clock to the log's clock
+        self._log_clock_offset = now - self._clock()
         self._cluster, self._timeout = cluster, timeout
-        self._trials: dict[str, Trial] = {}  # by their prefixes
+        self._trial_by_prefix: dict[str, Trial] = {}
         self._time_left: dict[Trial, float] = {}  # the seconds that each running trial may still work
-        self._servers: dict[str | None, asyncio.Task[None]] = {}
-        self._skipped, self._stuck_since = 0.0, math.inf
+        self._serve_task_by_agent: dict[str | None, asyncio.Task[None]] = {}
+        self._skipped_seconds = 0.0
+        self._nothing_due_since = math.inf
 
     @property
     def running(self) -> int:
@@ -45,18 +64,19 @@ class TrialScheduler:
     async def start(self, trials: Iterable[Trial]) -> None:
         """Adds trials."""
         for trial in trials:
-            self._trials[trial.prefix], self._time_left[trial] = trial, self._timeout
+            self._trial_by_prefix[trial.prefix] = trial
+            self._time_left[trial] = self._timeout
             await trial.start()
-            for name in trial.agents.keys() - self._servers.keys():
+            for name in trial.agents.keys() - self._serve_task_by_agent.keys():
                 agent = functools.partial(self._work, name)
-                self._servers[name] = asyncio.create_task(self._cluster.log.serve(agent, agent=name))
+                self._serve_task_by_agent[name] = asyncio.create_task(self._cluster.log.serve(agent, agent=name))
 
     async def endings(self) -> dict[Trial, Ending]:
         """Returns as soon as some trials have ended."""
         while not (ended := await self._round()):
-            for server in self._servers.values():
-                if server.done():
-                    server.result()
+            for serve_task in self._serve_task_by_agent.values():
+                if serve_task.done():
+                    serve_task.result()  # raises the error that has ended `serve`
         for trial in ended:
             del self._time_left[trial]
             await trial.stop()
@@ -64,55 +84,68 @@ class TrialScheduler:
 
     async def close(self) -> None:
         """Stops the hosts."""
-        for server in self._servers.values():
-            server.cancel()
-        await asyncio.gather(*self._servers.values(), return_exceptions=True)
+        for serve_task in self._serve_task_by_agent.values():
+            serve_task.cancel()
+        await asyncio.gather(*self._serve_task_by_agent.values(), return_exceptions=True)
 
     def _now(self) -> float:
-        return self._clock() + self._ahead
+        return self._clock() + self._log_clock_offset
 
     async def _work(self, name: str | None, run: Run) -> object:
         prefix = run.thread_id.partition(":")[0] + ":"
-        return await self._trials[prefix].work(run, name)
+        return await self._trial_by_prefix[prefix].work(run, name)
 
     async def _round(self) -> dict[Trial, Ending]:
         """Checks all trials once, skips time if they are all idle, and returns those that have ended."""
-        began, trials = self._clock(), [*self._time_left]
-        # For each trial: None while it works, or else the seconds until something is due in it.
-        seconds_until_due = await asyncio.gather(*(trial.check_idle(self._now) for trial in trials))
-        dues = dict(zip(trials, seconds_until_due, strict=True))
-        all_idle = None not in dues.values() and all(trial.is_still_idle for trial in trials)
-        due = min((due for due in dues.values() if due is not None), default=math.inf)
-
-        # End the trials in which nothing will happen any more.
-        if all_idle and due == math.inf:
-            self._stuck_since = min(self._stuck_since, began)
-        else:
-            self._stuck_since = math.inf
-        is_stuck = began > self._stuck_since + _STUCK_TIME
-        without_due = [one for one in trials if dues[one] == math.inf]
-        if over := [one for one in without_due if is_stuck or all(run["ended"] for run in one.runs)]:
-            self._stuck_since = math.inf
-            return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
-
-        # Skip to the next due time, or give the working trials a moment.
-        skips = all_idle and due < math.inf
-        if skips:
-            seconds = min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP)
-            self._ahead = await jump(self._cluster.url, seconds) - self._clock()
-            self._skipped += seconds
-            for probe in (probe for trial in trials for probe in trial.probes):
-                probe.held_run.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
+        poll = await self._poll()
+        if finished := self._finished_or_stuck(poll):
+            self._nothing_due_since = math.inf
+            return dict(zip(finished, await asyncio.gather(*map(_ending_of, finished)), strict=True))
+        if poll.can_skip_time:
+            await self._skip_time(poll)
         else:
             await asyncio.sleep(_POLL_INTERVAL)
+        return self._charge_timeouts(poll)
 
-        # Charge this round to the timeout of each trial that has worked or skipped.
-        for trial in trials:
-            if skips or dues[trial] is None:
-                self._time_left[trial] -= self._clock() - began
-        late = [trial for trial in trials if self._time_left[trial] <= 0]
-        return {trial: f"It still works after {self._timeout:g} s, {trial.describe_open_steps()}." for trial in late}
+    async def _poll(self) -> _Poll:
+        began_at = self._clock()
+        trials = [*self._time_left]
+        seconds_until_due = await asyncio.gather(*(trial.check_idle(self._now) for trial in trials))
+        are_all_idle = None not in seconds_until_due and all(trial.is_still_idle for trial in trials)
+        return _Poll(began_at, dict(zip(trials, seconds_until_due, strict=True)), are_all_idle)
+
+    def _finished_or_stuck(self, poll: _Poll) -> list[Trial]:
+        """Returns the trials in which nothing will happen any more."""
+        if poll.are_all_idle and poll.seconds_until_first_due == math.inf:
+            self._nothing_due_since = min(self._nothing_due_since, poll.began_at)
+        else:
+            self._nothing_due_since = math.inf
+        with_nothing_due = [trial for trial, seconds in poll.seconds_until_due.items() if seconds == math.inf]
+        if poll.began_at > self._nothing_due_since + _STUCK_TIME:
+            return with_nothing_due
+        return [trial for trial in with_nothing_due if all(run["ended"] for run in trial.runs)]
+
+    async def _skip_time(self, poll: _Poll) -> None:
+        """Moves the cluster's clock to the next due time."""
+        milliseconds = math.ceil(max(poll.seconds_until_first_due, 0) * 1000)
+        seconds = min(milliseconds / 1000, LONGEST_SKIP)
+        self._log_clock_offset = await jump(self._cluster.url, seconds) - self._clock()
+        self._skipped_seconds += seconds
+        # Move the clocks of the hosts at once. Otherwise the next round could skip again.
+        for trial in poll.seconds_until_due:
+            for probe in trial.probes:
+                probe.held_run.clock.skip_to(round(self._skipped_seconds * 1000))
+
+    def _charge_timeouts(self, poll: _Poll) -> dict[Trial, Ending]:
+        """Charges this round to each trial that has worked or skipped, and returns those that are out of time."""
+        timed_out: dict[Trial, Ending] = {}
+        for trial, seconds_until_due in poll.seconds_until_due.items():
+            if poll.can_skip_time or seconds_until_due is None:
+                self._time_left[trial] -= self._clock() - poll.began_at
+            if self._time_left[trial] <= 0:
+                timed_out[trial] = f"It still works after {self._timeout:g} s, {trial.describe_open_steps()}."
+        return timed_out
 
 
 async def _ending_of(trial: Trial) -> Ending:
-    return trial.obstacle() or await report_of(trial)
+    return trial.why_stuck() or await report_of(trial)
