@@ -57,7 +57,7 @@ def _ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 async def test_over(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[asyncio.Event]:
     """Ends the functions that ignore cancels. Until then, hosts give them up without waiting long."""
-    monkeypatch.setattr("runlog._lease._leases._CLEANUP_TIME", 0.05)
+    monkeypatch.setattr("runlog._lease._held_run._CLEANUP_TIME", 0.05)
     yield (over := asyncio.Event())
     over.set()
     await asyncio.sleep(0)

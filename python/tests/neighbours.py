@@ -102,7 +102,7 @@ def start(moment: str) -> None:
     if not NAME or moment != STARTS or started:
         return
     if moment == "after":
-        from runlog._runtime._threads import watch_threads
+        from runlog._runtime._thread_origins import watch_threads
 
         watch_threads()  # as the first run of a client does
     started.append({one.__name__: one for one in (sentry, opentelemetry, ddtrace, logfire)}[NAME]())

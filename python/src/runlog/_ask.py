@@ -7,6 +7,7 @@ from typing import Literal, TypedDict, get_args
 from ._api_types import JsonObject
 from ._attachment_size_check import naming_attachments
 from ._clock import wall_time
+from ._cluster._api_paths import milliseconds, run_path
 from ._cluster._levels import (
     LEVEL_8_CLAIMS,
     LEVEL_9_RETRIES,
@@ -16,7 +17,7 @@ from ._cluster._levels import (
     LEVEL_16_CANCEL_CAUSES,
     Levels,
 )
-from ._cluster._nodes import Nodes, milliseconds, run_path
+from ._cluster._nodes import Nodes
 from ._cluster._paginated_lists import time_of_date
 from ._errors import RunlogError
 from ._events import without_none

@@ -31,6 +31,7 @@ from ._client_arguments import (
     run_fields,
 )
 from ._cluster._access import read_access
+from ._cluster._api_paths import milliseconds, run_path, schedule_path, thread_path
 from ._cluster._change_feed import EDITS, follow_changes, sync_runs
 from ._cluster._history import read_history, read_state
 from ._cluster._levels import (
@@ -41,7 +42,7 @@ from ._cluster._levels import (
     LEVEL_13_LIFETIMES,
     Levels,
 )
-from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
+from ._cluster._nodes import Nodes, logger
 from ._cluster._paginated_lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
@@ -54,7 +55,7 @@ from ._handler import LONGEST_INVOCATION, WakeHandler
 from ._hosted_run import Host
 from ._hosting import Hosting, Outcome
 from ._lease._claims import MAX_TAKEOVERS, Claims
-from ._lease._leases import HeldRun
+from ._lease._held_run import HeldRun
 from ._option_names import flag_of, with_checked_methods
 from ._run import Agent, Run
 from ._runtime._fork_safe_signals import handle_in_this_process

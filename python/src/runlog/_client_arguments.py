@@ -12,7 +12,7 @@ from typing import Any
 
 from ._answers import FixedValues, Grant
 from ._ask import Limit, Priority, checked_limit, checked_priority
-from ._cluster._nodes import milliseconds
+from ._cluster._api_paths import milliseconds
 from ._durations import seconds_of, timeout_ms
 from ._option_names import check_names
 from ._run import Agent, with_typed_input

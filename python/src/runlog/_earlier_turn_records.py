@@ -11,10 +11,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any
 
 from ._api_types import JsonObject
+from ._cluster._api_paths import run_path
 from ._cluster._conversation_cache import BoundedCache
-from ._cluster._nodes import Nodes, run_path
+from ._cluster._nodes import Nodes
 from ._cluster._prompt import MAY_NOT_READ_STEPS
-from ._cluster._run_reads import record_content
+from ._cluster._step_record_reads import record_content
 from ._errors import RunlogError
 from ._steps._execution import Execution
 from ._warnings import warn_once

@@ -11,7 +11,8 @@ from ._cluster._conversation_cache import ConversationCache
 from ._cluster._levels import Levels
 from ._cluster._nodes import Nodes
 from ._cluster._tenant import Tenant
-from ._lease._leases import HeldRun, Leases
+from ._lease._held_run import HeldRun
+from ._lease._leases import Leases
 from ._lease._run_writer import RunWriter
 from ._records._journal import Journal
 from ._steps._execution import Execution

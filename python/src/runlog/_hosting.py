@@ -15,7 +15,7 @@ from typing import Any
 from ._around_option import hook_for
 from ._errors import RunlogError, original_of
 from ._hosted_run import Host, HostedRun
-from ._lease._leases import HeldRun
+from ._lease._held_run import HeldRun
 from ._run import Agent, Run, run_of_agent
 from ._run_end_delay import delay_end
 from ._run_ending import build_completion, finish_steps, store_failure
@@ -23,9 +23,9 @@ from ._run_release import leave
 from ._run_startup import start_up
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
+from ._runtime._deferred_cancels import uninterrupted
 from ._runtime._exit_guard import contain_exits
-from ._runtime._threads import watch_threads
-from ._runtime._user_functions import uninterrupted
+from ._runtime._thread_origins import watch_threads
 from ._steps._wait_scheduler import Waits
 
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")

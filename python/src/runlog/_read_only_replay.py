@@ -16,7 +16,8 @@ from ._cluster._append_batching import AppendBatcher
 from ._errors import RunlogError, describe
 from ._hosted_run import Host
 from ._hosting import Hosting, Outcome
-from ._lease._leases import HeldRun, Leases
+from ._lease._held_run import HeldRun
+from ._lease._leases import Leases
 from ._records._same_name_warning import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution

@@ -19,8 +19,8 @@ from ._events import expects_metadata, needs_metadata, with_metadata, without_no
 from ._option_names import with_checked_methods
 from ._retry import Backoff, Retry
 from ._run_input import build_first_input, build_input
-from ._runtime._threads import context_of_caller
-from ._runtime._user_functions import in_loop
+from ._runtime._thread_origins import context_of_caller
+from ._runtime._threads import in_loop
 from ._step import Step
 from ._steps._code_changes import changed
 from ._steps._execution import Execution

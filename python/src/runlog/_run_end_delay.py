@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable
 
 from ._api_types import JsonObject
-from ._cluster._nodes import run_path
+from ._cluster._api_paths import run_path
 from ._errors import RunlogError
 from ._hosted_run import HostedRun
 

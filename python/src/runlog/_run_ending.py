@@ -12,7 +12,7 @@ from ._cluster._levels import LEVEL_9_RETRIES, LEVEL_13_LIFETIMES
 from ._errors import RunlogError
 from ._events import EXPECTS, NEEDS, UNSET, step_record, with_metadata
 from ._hosted_run import HostedRun
-from ._lease._run_writer import REJECTIONS
+from ._lease._append_sender import REJECTIONS
 from ._records._failures import failure_of
 from ._records._terminal_event import error_event, finished_event, usage_field
 from ._runtime._determinism_warnings import check_interrupts

@@ -15,8 +15,8 @@ import time
 from typing import Any, NamedTuple
 
 from ._api_types import JsonObject
+from ._cluster._api_paths import run_path
 from ._cluster._levels import LEVEL_11_JOBS
-from ._cluster._nodes import run_path
 from ._errors import RUN_TIMEOUT, RunlogError
 from ._events import CANCELLED, result_event, step_record
 from ._hosted_run import HostedRun

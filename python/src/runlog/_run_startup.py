@@ -11,9 +11,10 @@ from ._cluster._nodes import Nodes
 from ._cluster._run_reads import find_run, read_first_input
 from ._errors import RunlogError
 from ._hosted_run import Host, HostedRun
-from ._lease._leases import HeldRun
+from ._lease._held_run import HeldRun
 from ._lease._run_writer import RunWriter
-from ._records._journal import Journal, read_journal
+from ._records._journal import Journal
+from ._records._journal_reading import read_journal
 from ._steps._earlier_tool_results import publish_results_at_start
 from ._steps._execution import Execution
 

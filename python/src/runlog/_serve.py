@@ -17,8 +17,9 @@ from ._errors import RunlogError
 from ._hosting import Outcome
 from ._lease._claims import Claims
 from ._lease._concurrency_slots import ConcurrencySlots
-from ._lease._leases import HeldRun, Leases
-from ._runtime._user_functions import uninterrupted
+from ._lease._held_run import HeldRun
+from ._lease._leases import Leases
+from ._runtime._deferred_cancels import uninterrupted
 
 _SHORTEST_WAIT = 0.25  # a claim may wait so long while runs are in progress, even if `idle` is shorter
 _LAST_CLAIM_GRACE_TIME = 10.0  # for so long after its idle time, a host still waits for the response to its last claim

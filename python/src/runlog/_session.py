@@ -21,7 +21,7 @@ from ._cluster._levels import Levels
 from ._cluster._nodes import Nodes
 from ._errors import RunlogError
 from ._lease._leases import Leases
-from ._runtime._user_functions import in_loop
+from ._runtime._threads import in_loop
 from ._steps._test_clock import TestClockFollower
 from ._wakes import WakeVerifier
 

@@ -15,8 +15,8 @@ import pytest
 import ledger
 import runlog
 from cluster import REPOSITORY
-from runlog._lease._leases import HeldRun
-from runlog._records._replay_order import let_code_run
+from runlog._lease._held_run import HeldRun
+from runlog._records._event_loop_turns import let_code_run
 from stage import DAY, Stage
 
 label: contextvars.ContextVar[str | None] = contextvars.ContextVar("label", default=None)

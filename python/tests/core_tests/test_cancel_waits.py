@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 import runlog
+from runlog._cluster._api_paths import run_path
 from runlog._cluster._http import NoAnswer, Request
-from runlog._cluster._nodes import Nodes, run_path
+from runlog._cluster._nodes import Nodes
 from stage import Stage
 
 

@@ -9,7 +9,7 @@ from proxy import proxy
 
 import runlog
 from cluster import REPOSITORY, Cluster
-from runlog._cluster._run_reads import read_thread_step_records
+from runlog._cluster._step_record_reads import read_thread_step_records
 
 OLDER_RELEASE = 15  # the last one whose nodes pass over the rest of a deleted run
 COUNT = 8

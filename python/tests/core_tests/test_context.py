@@ -20,8 +20,9 @@ import httpx
 import pydantic
 import pytest
 
+from runlog._context._diff_application import apply_changes
 from runlog._context._snapshot import snapshot
-from runlog._context._snapshot_diff import apply_changes, changes_between
+from runlog._context._snapshot_diff import changes_between
 from runlog._context._values import Unstorable
 from seeds import seeds
 

@@ -207,7 +207,7 @@ async def test_the_examples_of_the_guide(stage: Stage, model_url: str, monkeypat
 
 @pytest.mark.parametrize("silent", [1, 2])
 async def test_a_drain_beside_silent_nodes(stage: Stage, silent: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog._cluster._nodes._RESPONSE_TIME", 600)  # the test hangs if it needs this time
+    monkeypatch.setattr("runlog._cluster._retry_policy._RESPONSE_TIME", 600)  # the test hangs if it needs this time
     monkeypatch.setattr("runlog._lease._drain_deadline.LastRequests.send.__defaults__", (600,))
     began, silence, over = threading.Event(), threading.Event(), threading.Event()
 
@@ -244,7 +244,7 @@ async def test_a_claim_renews_the_expired_lease_of_its_own_client(
     stage: Stage, first: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An invocation has another holder than the `serve` of its client."""
-    monkeypatch.setattr("runlog._lease._leases.Leases._renew", lambda *_: None)  # the regular renewals are lost
+    monkeypatch.setattr("runlog._lease._renewal.Renewer._renew", lambda *_: None)  # the regular renewals are lost
     name, run_ids, paying, paid = f"expired-{first}", [], asyncio.Event(), asyncio.Event()
     wake = await wake_for(stage, name)
 

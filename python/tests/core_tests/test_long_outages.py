@@ -20,8 +20,10 @@ class Outage:
         self.lasts, self.days, self._monkeypatch = False, 0, monkeypatch
         self.outcomes: list[runlog.Outcome] = []
         clock = SimpleNamespace(monotonic=lambda: time.monotonic() + self.days * 86_400)
-        for module in ("_cluster._nodes", "_lease._leases", "_lease._run_writer"):
-            monkeypatch.setattr(f"runlog.{module}.time", clock)
+        for module in ("_retry_policy", "_proxy_rejection_detection"):
+            monkeypatch.setattr(f"runlog._cluster.{module}.time", clock)
+        for module in ("_acquisition", "_append_sender", "_held_run", "_renewal"):
+            monkeypatch.setattr(f"runlog._lease.{module}.time", clock)
 
     def begin(self, log: runlog.Client) -> None:
         pass_on = log._nodes._transport.send

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import runlog
-from runlog._cluster import _nodes
+from runlog._cluster import _api_paths, _nodes, _proxy_rejection_detection, _retry_policy
 from runlog._cluster._access import Access
 from runlog._cluster._connections import Connections
 from runlog._cluster._http import ProxyTransport, Request, Response, Silence
@@ -92,7 +92,7 @@ async def follow(nodes: Nodes) -> Any:
 
 @pytest.mark.parametrize("kind", PAGES)
 async def test_responses_of_a_proxy(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_WRONG_ADDRESS_TIME", 0.0)
+    monkeypatch.setattr(_proxy_rejection_detection, "_WRONG_ADDRESS_TIME", 0.0)
     pages: list[str] = []
     async with mock(lambda request: pages.pop() if pages else node(request)) as url:
         for use in (append, claim, follow):
@@ -125,7 +125,8 @@ async def test_a_large_request_fails_if_each_address_has_a_lower_limit() -> None
 
 async def test_a_blocked_request_fails_if_others_pass_for_a_minute(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 0
-    monkeypatch.setattr(_nodes, "time", SimpleNamespace(monotonic=lambda: now))
+    for module in (_proxy_rejection_detection, _retry_policy):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: now))
     async with (
         mock(lambda head: http_response(406) if "/events" in head else node(head)) as url,
         nodes_at(url) as nodes,
@@ -149,13 +150,13 @@ async def test_a_blocked_request_fails_if_others_pass_for_a_minute(monkeypatch: 
 async def test_an_id_with_a_slash_is_also_in_a_header() -> None:
     heads: list[str] = []
     async with mock(lambda head: heads.append(head) or node(head)) as url, nodes_at(f"{url}/below") as nodes:
-        await nodes.read(_nodes.run_path("a/b"))
+        await nodes.read(_api_paths.run_path("a/b"))
     assert "\r\nRunlog-Path: /v1/runs/a%2Fb\r\n" in heads[0]
 
 
 async def test_requests_leave_a_silent_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_RESPONSE_TIME", 3600.0)
-    monkeypatch.setattr(_nodes, "_POLL_GRACE_TIME", 0.05)
+    monkeypatch.setattr(_retry_policy, "_RESPONSE_TIME", 3600.0)
+    monkeypatch.setattr(_retry_policy, "_POLL_GRACE_TIME", 0.05)
     heads: list[str] = []
     async with mock(lambda head: heads.append(head) or "") as silent, mock(node) as other:
         async with nodes_at(silent, other) as nodes:
@@ -169,7 +170,7 @@ async def test_requests_leave_a_silent_node(monkeypatch: pytest.MonkeyPatch) -> 
 
 @pytest.mark.parametrize("transport", [Connections, ProxyTransport])
 async def test_a_poll_moves_if_a_proxy_reports_a_silent_node(transport: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_POLL_GRACE_TIME", 3600.0)
+    monkeypatch.setattr(_retry_policy, "_POLL_GRACE_TIME", 3600.0)
     monkeypatch.setattr(_nodes, "Connections", transport)
     responses = [http_response(504), ""]
     async with mock(lambda head: responses.pop() if responses else node(head)) as url, nodes_at(url) as nodes:
@@ -202,8 +203,8 @@ async def test_requests_soon_leave_a_silent_node_behind_one_address(monkeypatch:
 
 
 async def test_a_probe_finds_a_silent_node_behind_one_address(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_RESPONSE_TIME", 3600.0)
-    monkeypatch.setattr(_nodes, "_SHORT_TIME", 3600.0)
+    monkeypatch.setattr(_retry_policy, "_RESPONSE_TIME", 3600.0)
+    monkeypatch.setattr(_retry_policy, "_SHORT_TIME", 3600.0)
     heads: list[str] = []
 
     def in_turn(head: str) -> str:

@@ -10,7 +10,7 @@ from proxy import proxy
 
 import ledger
 import runlog
-from runlog._records._replay_order import let_code_run
+from runlog._records._event_loop_turns import let_code_run
 from stage import DAY, Stage, expire_timeouts, until
 
 

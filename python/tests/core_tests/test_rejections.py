@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 import runlog
-from runlog._cluster import _nodes
+from runlog._cluster import _proxy_rejection_detection, _retry_policy
 from runlog._cluster._http import NoAnswer, Request, Response
-from runlog._lease import _leases, _run_writer
+from runlog._lease import _acquisition, _append_sender, _held_run, _renewal
 from stage import Stage
 
 
@@ -32,7 +32,7 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     seen: set[bytes] = set()
     late: dict[str, Request] = {}
     skew, rejects = 0, False
-    for module in (_nodes, _leases, _run_writer):
+    for module in (_proxy_rejection_detection, _retry_policy, _acquisition, _append_sender, _held_run, _renewal):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + skew))
 
     async def nothing() -> Any:
@@ -66,10 +66,10 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
         skew += 20 * rejects
 
     async with runlog.Client(stage.cluster.urls[0], lease=1, takeover=30) as log:  # less than the minute of a firewall
-        transport, leases = log._session.nodes._transport, log._session.leases
-        pass_on, renew = transport.send, leases._renew
+        transport, renewer = log._session.nodes._transport, log._session.leases._renewer
+        pass_on, renew = transport.send, renewer._renew
         monkeypatch.setattr(transport, "send", send)
-        monkeypatch.setattr(leases, "_renew", renewed)
+        monkeypatch.setattr(renewer, "_renew", renewed)
         yield log
 
 

@@ -15,23 +15,23 @@ import pytest
 import ledger
 import runlog
 from cluster import REPOSITORY
-from runlog._runtime import _threads
+from runlog._runtime import _threads, _worker_threads
 from stage import Stage, until
 
 
 async def test_steps_and_runs_use_idle_threads_again(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_threads, "_idle", [])
+    monkeypatch.setattr(_worker_threads, "_idle", [])
     used = set()
 
     async def query(_: runlog.Step) -> None:
         used.add(await asyncio.to_thread(threading.current_thread))
-        await until(lambda: _threads._idle)
+        await until(lambda: _worker_threads._idle)
 
     for _ in range(5):
         await stage.turn(lambda run: run.step("query", query))
     assert len(used) == 1
 
-    monkeypatch.setattr(_threads, "_IDLE_TIME", 0)
+    monkeypatch.setattr(_worker_threads, "_IDLE_TIME", 0)
     await stage.turn(lambda _: asyncio.gather(*(asyncio.to_thread(int) for _ in range(200))))
     await until(lambda: not any(thread.is_alive() for thread in used))
 
@@ -39,7 +39,7 @@ async def test_steps_and_runs_use_idle_threads_again(stage: Stage, monkeypatch: 
 async def test_synchronous_steps_share_a_thread_that_keeps_nothing_of_them(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_threads, "_idle", [])
+    monkeypatch.setattr(_worker_threads, "_idle", [])
     local, variable = threading.local(), contextvars.ContextVar("variable", default="unset")
 
     def count(_: object = None) -> list[object]:
@@ -52,7 +52,7 @@ async def test_synchronous_steps_share_a_thread_that_keeps_nothing_of_them(
         runs.append(weakref.ref(run))
         counts = [await run.step("count", count) for _ in range(3)]
         counts.append(await asyncio.get_running_loop().run_in_executor(None, count))
-        await until(lambda: _threads._idle)
+        await until(lambda: _worker_threads._idle)
         return counts
 
     runs: list[weakref.ref[runlog.Run]] = []
@@ -87,7 +87,7 @@ def outlasts_the_main_thread() -> None:
 async def forks_and_leaves_a_job(_: runlog.Run) -> None:
     asyncio.get_running_loop().run_in_executor(None, outlasts_the_main_thread)
     await asyncio.to_thread(int)
-    await until(lambda: _threads._idle)
+    await until(lambda: _worker_threads._idle)
     child = multiprocessing.get_context("fork").Process(target=lambda: asyncio.run(asyncio.to_thread(int)))
     child.start()
     child.join()
@@ -117,9 +117,9 @@ async def test_a_step_leaves_no_event_loop_in_its_thread(stage: Stage) -> None:
 
 FORK_IN_A_STEP = """
 import asyncio, os, sys, runlog
-from runlog._runtime import _threads
+from runlog._runtime import _worker_threads
 
-_threads._IDLE_TIME = 86400
+_worker_threads._IDLE_TIME = 86400
 
 def fork(step):
     if (child := os.fork()) == 0:

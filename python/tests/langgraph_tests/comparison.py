@@ -20,7 +20,7 @@ from langgraph.types import Command
 
 import ledger
 import runlog
-from runlog._lease._run_writer import RunWriter
+from runlog._lease._append_sender import AppendSender
 from runlog.langgraph import invoke
 from runlog.langgraph._commit_batch import Commit
 from runlog.langgraph._state_store import StateStore
@@ -243,12 +243,12 @@ class Deaths:
         self.run: runlog.Run | None = None
         self.points: set[Any] = set()
         steps: set[Any] = set()
-        send = RunWriter._send
+        send = AppendSender._send
 
-        async def send_or_die(writer: RunWriter, events: list[bytes], *, was_batched: bool) -> None:
-            last, append = json.loads(events[-1]), writer._queue[0]
-            is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.stored or append.includes_next)
-            if is_point and self.run and writer is self.run._execution.writer:
+        async def send_or_die(sender: AppendSender, events: list[bytes], *, was_batched: bool) -> None:
+            last, append = json.loads(events[-1]), sender._queue.oldest
+            is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.waiters or append.includes_next)
+            if is_point and self.run and sender is self.run._execution.writer._sender:
                 state = self.run._execution.integrations[StateStore].state
                 stored = (sum(map(len, one.values())) for one in (state.checkpoints, state.writes))
                 if (point := (self.run.run_id, *stored, len(state.tool_results), len(steps))) not in self.points:
@@ -257,9 +257,9 @@ class Deaths:
                 record = last.get("event", {})
                 names = [(edge, record.get(edge, "%graph")) for edge in ("begin", "step")]
                 steps.update((self.run.run_id, *name) for name in names if not name[1].startswith("%graph"))
-            await send(writer, events, was_batched=was_batched)
+            await send(sender, events, was_batched=was_batched)
 
-        monkeypatch.setattr(RunWriter, "_send", send_or_die)
+        monkeypatch.setattr(AppendSender, "_send", send_or_die)
         monkeypatch.setattr(Commit, "join", lambda *_: False)  # there is a point between each two commits
 
 

@@ -12,7 +12,7 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import interrupt
 
 import runlog
-from runlog._lease._run_writer import RunWriter
+from runlog._lease._append_sender import AppendSender
 from runlog.langgraph import invoke
 from runlog.langgraph._callback_handler_group import HandlerGroup
 from runlog.langgraph._state_store import StateStore
@@ -30,14 +30,14 @@ def _channel() -> None:
 @pytest.fixture
 def appends(monkeypatch: pytest.MonkeyPatch) -> list[list[bytes]]:
     """The appends of this process. Deferred events wait for the next one, however slow the machine is."""
-    sent, send = list[list[bytes]](), RunWriter._send
+    sent, send = list[list[bytes]](), AppendSender._send
 
-    async def noting(writer: RunWriter, events: list[bytes], *, was_batched: bool) -> None:
+    async def noting(sender: AppendSender, events: list[bytes], *, was_batched: bool) -> None:
         sent.append(events)
-        await send(writer, events, was_batched=was_batched)
+        await send(sender, events, was_batched=was_batched)
 
-    monkeypatch.setattr(RunWriter, "_send", noting)
-    monkeypatch.setattr("runlog._lease._run_writer._DEFER_TIME", 300)
+    monkeypatch.setattr(AppendSender, "_send", noting)
+    monkeypatch.setattr("runlog._lease._append_sender._DEFER_TIME", 300)
     return sent
 
 

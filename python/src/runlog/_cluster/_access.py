@@ -33,7 +33,11 @@ def read_access(access: str | os.PathLike[str] | None) -> Access:
         return Access()
     if isinstance(access, str) and not _is_file_path(access):
         return Access(_checked_credential(access, "access"))
-    path = Path(access)
+    return _read_file(Path(access))
+
+
+def _read_file(path: Path) -> Access:
+    """Reads an access file, which is JSON, or a file that has only a credential."""
     data = path.read_bytes()
     text = data.decode(json.detect_encoding(data)).strip()  # some editors and shells write UTF-16
     if not text.startswith("{"):

@@ -5,7 +5,8 @@ from typing import Any, cast
 from .._api_types import JsonObject, ThreadPage
 from .._call_ids import find_call, without_suffix
 from .._errors import RunlogError
-from ._nodes import Nodes, run_path, thread_path
+from ._api_paths import run_path, thread_path
+from ._nodes import Nodes
 
 _RUNS_PER_THREAD = 1 << 32  # the higher bits of a cursor's ordinal count other things, such as restores
 

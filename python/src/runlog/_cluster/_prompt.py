@@ -16,8 +16,9 @@ from contextlib import suppress
 from .._api_types import JsonObject, Query
 from .._errors import RunlogError
 from .._warnings import warn_once
+from ._api_paths import thread_path
 from ._conversation_cache import BoundedCache
-from ._nodes import Nodes, thread_path
+from ._nodes import Nodes
 
 MAY_NOT_READ_STEPS = (
     "this host may not read the steps of earlier runs, so prompts lack their signatures and keep "
@@ -89,7 +90,7 @@ class _AttachmentFiller:
         if not isinstance(value, str) or self._mark not in value:
             return value
         start, *marked = value.split(self._mark)
-        return start + "".join(self._find(one[:_DIGEST_CHARS]) + one[_DIGEST_CHARS:] for one in marked)
+        return start + "".join(self._find(piece[:_DIGEST_CHARS]) + piece[_DIGEST_CHARS:] for piece in marked)
 
     def _find(self, digest: str) -> str:
         """Hashes attachments, the newest first, until one has the digest."""

@@ -11,8 +11,10 @@ from collections.abc import AsyncIterator
 from urllib.parse import urlencode
 
 from .._api_types import JsonObject
+from ._api_paths import thread_path
 from ._http import Response
-from ._nodes import Nodes, ProxyResponseStreak, logger, thread_path
+from ._nodes import Nodes, logger
+from ._proxy_rejection_detection import ProxyResponseStreak
 
 _MIN_PAUSE, _MAX_PAUSE, _MAX_DOUBLINGS = 0.02, 2.0, 7  # of the backoff between two connections
 # With that backoff, the first warning comes after a few seconds, and then about one a minute.
@@ -25,16 +27,14 @@ async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncItera
     while True:
         path = thread_path(thread_id, f"/events?{urlencode({'after': cursor})}")
         async with nodes.event_stream(path) as response:
-            # Responses from a proxy, instead of a node, are counted while they come in a row. `record(None)` ends a
-            # streak.
             if response is None:
-                proxy_responses.record(None)
+                proxy_responses.reset()
             elif not response.has_events:
-                failure = nodes.error_of(response, await response.read(), proxy_responses)
+                failure = nodes.rejection_detector.error_of(response, await response.read(), proxy_responses)
                 if failures % _FAILURES_BETWEEN_WARNINGS == _FAILURES_BEFORE_WARNING:
                     logger.warning("a request keeps failing and will be repeated: %s", failure)
             else:
-                proxy_responses.record(None)
+                proxy_responses.reset()
                 async for id, event in _events_of(response):
                     cursor, failures = id or cursor, 0
                     yield cursor, event
@@ -52,7 +52,6 @@ async def _events_of(response: Response) -> AsyncIterator[tuple[str, JsonObject]
             id = value.strip().decode()
         elif name == b"data":
             data.append(value)
-        # An empty line ends an event.
-        elif not name and not value and data:
+        elif not name and not value and data:  # an empty line ends an event
             yield id, json.loads(b"\n".join(data))
             data = []

@@ -8,6 +8,7 @@ Parallel tools share the object, so a difference can include the writes of anoth
 record names these tools. If a crash has cut one of them off, the change may be half done, and the run fails.
 """
 
+import itertools
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -16,8 +17,9 @@ from .._errors import RunlogError
 from .._events import to_bytes
 from .._step import Attempt
 from .._steps._execution import Execution
+from ._diff_application import apply_changes
 from ._snapshot import Node, snapshot
-from ._snapshot_diff import Change, apply_changes, changes_between
+from ._snapshot_diff import Change, changes_between
 from ._values import Unstorable
 
 _MAX_BYTES = 900_000  # beside a large result, an append has room for 1 MiB
@@ -88,23 +90,29 @@ class ChangeTracker:
         """Returns the `changes` and `beside` of a tool's record, or `lost`. It is empty if nothing has changed."""
         others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
-            if not (changes := changes_between(olds, now, whole_lists=self.persists_across_runs)):
-                return {}
-            if others:
-                # The change can build on what the other tools wrote before this tool began. No record has these writes
-                # yet, so compare with their older snapshots too.
-                all_olds = [state for states in (olds, *others.values()) for state in states]
-                distinct_olds = list(dict.fromkeys(all_olds))
-                changes = changes_between(distinct_olds, now, whole_lists=self.persists_across_runs)
-            check_size(changes)
+            changes = self._changes_since(olds, others, now)
         except Unstorable as error:  # the tool has had its effect, so only a host that needs the change fails
             return {"lost": str(error)}
         except Exception as error:
             return {"lost": f"storing it raised {type(error).__name__}"}
+        if changes is None:
+            return {}
         described: JsonObject = {"changes": changes}
         if others:
             described["beside"] = {other.name: other.step.attempt for other in others}
         return described
+
+    def _changes_since(self, olds: list[Node], others: dict[Attempt, list[Node]], now: Node) -> list[Change] | None:
+        """Returns None if nothing has changed. `others` has the snapshots of the tools that run in parallel."""
+        changes = changes_between(olds, now, whole_lists=self.persists_across_runs)
+        if not changes:
+            return None
+        if others:
+            # The change can build on what the other tools wrote before this tool began. No record has these writes
+            # yet, so compare with their older snapshots too.
+            distinct_olds = list(dict.fromkeys(itertools.chain(olds, *others.values())))
+            changes = changes_between(distinct_olds, now, whole_lists=self.persists_across_runs)
+        return check_size(changes)
 
     def _apply(self, stored: JsonObject) -> None:
         if "changes" not in stored:
@@ -116,9 +124,9 @@ class ChangeTracker:
         # are replayed in order. So apply their newer changes again.
         later = [self._restored[name] for name in beside if name in self._restored]
         # Sort them by their end: a tool with more running tools beside it has ended earlier.
-        later.sort(key=lambda one: -len(one.get("beside", ())))
-        for one in (stored, *later):
-            apply_changes(self._context, one["changes"])
+        later.sort(key=lambda restored: -len(restored.get("beside", ())))
+        for tool in (stored, *later):
+            apply_changes(self._context, tool["changes"])
 
 
 def change_tracker_of(execution: Execution, context: object) -> ChangeTracker:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._cluster._nodes import logger
-from .._cluster._run_reads import read_step_records
+from .._cluster._step_record_reads import read_step_records
 from .._errors import RunlogError
 from .._events import object_in
 from .._records._scope_history import name_of
@@ -22,8 +22,9 @@ from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from ._change_tracker import change_tracker_of, check_size, context_lost
+from ._diff_application import carry_changes
 from ._snapshot import snapshot
-from ._snapshot_diff import Change, carry_changes, changes_between, mark_as_changed
+from ._snapshot_diff import Change, changes_between, mark_as_changed
 from ._values import Unstorable
 
 _STEP = "%context"
@@ -130,9 +131,7 @@ class LastingContexts:
         changes: list[_StoredChanges] = []
         for run_id in reversed(await self._run_ids()):
             records = await self._records_of(run_id)
-            checkpoint = next(
-                (one["value"] for one in records if _is_context_step(name_of(one)) and "value" in one), None
-            )
+            checkpoint = _checkpoint_in(records)
             changes[:0] = _changes_in(run_id, records, has_step=checkpoint is not None)
             if checkpoint is not None:
                 return [_StoredChanges(run_id, checkpoint), *changes]
@@ -166,6 +165,12 @@ class LastingContexts:
             raise
         retried = [stored["event"] for stored in read.retried]
         return retried + [record for _offset, _epoch, _time, record in read.rows]
+
+
+def _checkpoint_in(records: list[JsonObject]) -> JsonObject | None:
+    """Returns the value of a run's first finished step `%context`."""
+    values = (record["value"] for record in records if _is_context_step(name_of(record)) and "value" in record)
+    return next(values, None)
 
 
 def _is_context_step(name: str) -> bool:

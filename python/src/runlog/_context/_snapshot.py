@@ -102,7 +102,12 @@ def remove_part(holder: Any, key: Key) -> None:
 
 
 def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
-    """Yields the key and the value of each part."""
+    """Yields the key and the value of each part. A container can have attributes and slots, too."""
+    yield from _contents_of(value)
+    yield from _attributes_of(value)
+
+
+def _contents_of(value: Any) -> Iterator[tuple[Key, Any]]:
     # Each container is copied before the iteration, because a tool in another thread may change it.
     if isinstance(value, dict):
         yield from ((("key", key), part) for key, part in list(value.items()))
@@ -110,10 +115,13 @@ def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
         yield from ((("member", member), None) for member in list(value))
     elif isinstance(value, list | tuple | deque | bytearray):
         yield from ((("item", index), part) for index, part in enumerate(list(value)))
-    # Any object, also a container, can have attributes and slots. `__dictoffset__` is 0 if it has no `__dict__`.
+
+
+def _attributes_of(value: Any) -> Iterator[tuple[Key, Any]]:
     cls: type = type(value)
     slots, caches = _slots_and_caches_of(cls)
-    attributes = getattr(value, "__dict__", {}) if cls.__dictoffset__ else {}
+    has_dict = cls.__dictoffset__ != 0
+    attributes = getattr(value, "__dict__", {}) if has_dict else {}
     yield from ((("attribute", name), part) for name, part in list(attributes.items()) if name not in caches)
     for name in slots:
         with suppress(AttributeError):  # the slot has no value

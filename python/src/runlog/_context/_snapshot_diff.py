@@ -1,4 +1,4 @@
-"""Computes a diff between snapshots of an object, and applies that diff to the corresponding object on another host.
+"""Computes a diff between snapshots of an object, which another host can apply to its corresponding object.
 
 This is how a new host restores what a skipped tool has written into its context object. The "writer" is the host that
 computes the diff, and the "reader" applies it. A "part" is an item, a dict entry, a set member or an attribute.
@@ -7,11 +7,11 @@ A change says what a part is now, and not what was done to it. So applying it tw
 """
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from ._snapshot import Key, Node, remove_part, set_part
-from ._values import Decoder, Encoder, Path, decode_key, encode_path, is_scalar
+from ._snapshot import Key, Node
+from ._values import Encoder, Path, decode_key, encode_path, is_scalar
 
 Change = list[Any]
 """A change as JSON. It has one of three forms:
@@ -58,61 +58,23 @@ def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = Fals
         ["set", [["key", "n"]], 2]
         ["remove", [["key", "tags"], ["item", 1]]]
     """
-    unmoved: dict[int, Path] = {}  # the paths of the objects that have stayed where they were, by their ids
+    unmoved: dict[int, Path] = {}  # by the id of each object
     edits: list[_Edit] = []
-    # Walk breadth-first through the objects that have stayed where they were. An object that can be reached by several
-    # paths is compared only at the first one.
+    # The walk is breadth-first. An object that can be reached by several paths is compared only at the first one.
     queue = deque([_Comparison((), olds, now)])
     while queue:
         path, old_nodes, node = queue.popleft()
         if is_scalar(node.value) or id(node.value) in unmoved:
             continue
         unmoved[id(node.value)] = path
-        parts = node.parts or {}
-        old_parts = [old.parts or {} for old in old_nodes]
-        unchanged, removed = _compare_parts(old_parts, parts, whole_lists=whole_lists)
-        for key in removed:
-            if _needs_removal(key, parts):
-                edits.append(_Edit("remove", (*path, key)))
-        for key, part in parts.items():
-            if key in unchanged:
-                queue.append(_Comparison((*path, key), [old[key] for old in old_parts], part))
-            else:
-                edits.append(_Edit("set", (*path, key), part))
-        if any(_is_reordered(old, parts) for old in old_parts):
-            edits += [_Edit("last", (*path, key)) for key in _dict_keys(parts)]
+        parts = _PartsDiff(old_nodes, node)
+        if whole_lists:
+            parts.widen_to_whole_list()
+        edits += parts.edits(path)
+        queue += parts.inner_comparisons(path)
     # Encode only now, because a new value can refer to any unmoved object.
     encoder = Encoder(unmoved)
     return [_encode(edit, encoder) for edit in edits]
-
-
-def apply_changes(root: object, changes: list[Change]) -> None:
-    """Changes an object in place. It can raise any exception if the object differs from that of the writer."""
-    decoder = Decoder(root)
-    for action, path, *encoded in changes:
-        holder = decoder.at(path[:-1])
-        key = decode_key(path[-1])
-        values = [decoder.value(one) for one in encoded]  # one for "set", and otherwise none
-        _apply(action, holder, key, *values)
-
-
-def carry_changes(root: object, changes: list[Change]) -> bool:
-    """Like `apply_changes`, for the root of a later run. Returns False if it lacks an object that the changes name.
-
-    A change inside such an object is left out, and a reference to it becomes None.
-    """
-    decoder = _LenientDecoder(root)
-    for action, path, *encoded in changes:
-        holder = decoder.at(path[:-1])
-        key = decode_key(path[-1])
-        values = [decoder.value(one) for one in encoded]
-        if holder is None:  # this root lacks the object to change
-            continue
-        _, name = key
-        if action == "last" and name not in holder:  # this root's dict lacks the key to move
-            continue
-        _apply(action, holder, key, *values)
-    return decoder.has_found_all
 
 
 def mark_as_changed(old: Node, changes: list[Change]) -> None:
@@ -132,34 +94,45 @@ def mark_as_changed(old: Node, changes: list[Change]) -> None:
             parts[last_key] = Node(object())
 
 
-class _LenientDecoder(Decoder):
-    """Returns None for a path that the root lacks."""
+class _PartsDiff:
+    """How the direct parts of one object differ from those in its old snapshots."""
 
-    has_found_all = True
+    def __init__(self, old_nodes: Sequence[Node], node: Node) -> None:
+        self._parts = node.parts or {}
+        self._old_parts = [old.parts or {} for old in old_nodes]
+        self._removed: list[Key] = []
+        for old in self._old_parts:
+            self._removed += [key for key in old if key not in self._parts]
+        self._unchanged = set(filter(self._is_same_in_all, self._parts))
 
-    def at(self, path: list[Any]) -> Any:
-        try:
-            found = super().at(path)
-        except (AttributeError, LookupError, TypeError):
-            found = None
-        if found is None:
-            self.has_found_all = False
-        return found
+    def widen_to_whole_list(self) -> None:
+        """If any item has changed, sets all items again, and cuts the reader's list off behind them."""
+        items = set(filter(_is_item, self._parts))
+        if items <= self._unchanged and not any(map(_is_item, self._removed)):
+            return
+        self._unchanged -= items
+        self._removed.append(("item", len(items)))
 
+    def edits(self, path: Path) -> Iterator[_Edit]:
+        """Yields the edits of the object at `path`, without those inside its parts."""
+        for key in dict.fromkeys(self._removed):  # without duplicates
+            if _needs_removal(key, self._parts):
+                yield _Edit("remove", (*path, key))
+        for key, part in self._parts.items():
+            if key not in self._unchanged:
+                yield _Edit("set", (*path, key), part)
+        if any(_is_reordered(old, self._parts) for old in self._old_parts):
+            for key in _dict_keys(self._parts):
+                yield _Edit("last", (*path, key))
 
-def _compare_parts(old_parts: list[_Parts], parts: _Parts, *, whole_lists: bool) -> tuple[set[Key], list[Key]]:
-    """Returns the keys whose parts are the same in all snapshots, and the keys that the reader must remove."""
-    removed = dict.fromkeys(key for old in old_parts for key in old if key not in parts)  # a set with an order
-    unchanged: set[Key] = set()
-    for key, part in parts.items():
-        if all(key in old and _same(old[key], part) for old in old_parts):
-            unchanged.add(key)
-    if whole_lists and any(_is_item(key) and key not in unchanged for key in (*parts, *removed)):
-        # Set all items again, and cut the reader's list off behind them.
-        unchanged = {key for key in unchanged if not _is_item(key)}
-        length = sum(_is_item(key) for key in parts)
-        removed["item", length] = None
-    return unchanged, list(removed)
+    def inner_comparisons(self, path: Path) -> Iterator[_Comparison]:
+        """Yields the unchanged parts, inside which the walk continues."""
+        for key, part in self._parts.items():
+            if key in self._unchanged:
+                yield _Comparison((*path, key), [old[key] for old in self._old_parts], part)
+
+    def _is_same_in_all(self, key: Key) -> bool:
+        return all(key in old and _same(old[key], self._parts[key]) for old in self._old_parts)
 
 
 def _needs_removal(key: Key, parts: _Parts) -> bool:
@@ -178,16 +151,6 @@ def _encode(edit: _Edit, encoder: Encoder) -> Change:
     if edit.new_node is not None:
         change.append(encoder.value(edit.new_node))
     return change
-
-
-def _apply(action: str, holder: Any, key: Key, value: Any = None) -> None:
-    if action == "set":
-        set_part(holder, key, value)
-    elif action == "last":
-        _, name = key
-        holder[name] = holder.pop(name)
-    else:
-        remove_part(holder, key)
 
 
 def _same(old: Node, new: Node) -> bool:

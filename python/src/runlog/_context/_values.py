@@ -12,21 +12,15 @@ None, booleans, integers, finite floats and strings are stored as they are. Any 
     {"same": N}                          a reference to the Nth mutable object that was encoded with "new"
 """
 
-import base64
-import datetime
-import decimal
 import enum
-import fractions
 import functools
 import math
-import pathlib
-import uuid
-import zoneinfo
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from .._records._class_names import class_name, loaded_class
+from ._scalar_texts import TEXT_CODECS, TEXT_CODECS_BY_NAME
 from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
 
 Path = tuple[Key, ...]
@@ -40,37 +34,12 @@ class Unstorable(Exception):
     """A value cannot be stored, or this process cannot recreate it. The message never contains the value."""
 
 
-def _datetime_text(value: datetime.datetime) -> str:
-    return f"{value.isoformat()} {getattr(value.tzinfo, 'key', None) or ''}".strip()
-
-
-def _datetime_of(text: str) -> datetime.datetime:
-    moment, _, zone = text.partition(" ")
-    value = datetime.datetime.fromisoformat(moment)
-    return value.astimezone(zoneinfo.ZoneInfo(zone)) if zone else value
-
-
-# For each class whose values are stored as a text: the function that writes the text, and the one that reads it.
-_TEXTS: dict[type, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
-    bytes: (lambda value: base64.b64encode(value).decode(), base64.b64decode),
-    datetime.datetime: (_datetime_text, _datetime_of),
-    datetime.date: (str, datetime.date.fromisoformat),
-    datetime.time: (str, datetime.time.fromisoformat),
-    datetime.timedelta: (
-        lambda value: str(value // value.resolution),
-        lambda text: datetime.timedelta(microseconds=int(text)),
-    ),
-    zoneinfo.ZoneInfo: (str, zoneinfo.ZoneInfo),
-    **{cls: (str, cls) for cls in (float, complex, decimal.Decimal, fractions.Fraction, uuid.UUID)},
-    **{cls: (str, cls) for cls in (type(pathlib.Path()), pathlib.PurePosixPath, pathlib.PureWindowsPath)},
-}
-_READERS = {cls.__name__: read for cls, (_, read) in _TEXTS.items()}
 _JSON = (type(None), bool, int, str)
 
 
 def is_scalar(value: object) -> bool:
     """Returns whether a value is data that cannot change and has no parts."""
-    return type(value) in _JSON or type(value) in _TEXTS or isinstance(value, enum.Enum)
+    return type(value) in _JSON or type(value) in TEXT_CODECS or isinstance(value, enum.Enum)
 
 
 class Encoder:
@@ -83,25 +52,21 @@ class Encoder:
 
     def value(self, node: Node, depth: int = 0) -> Any:
         """Returns the JSON for a value, or raises Unstorable."""
-        value, cls = node.value, type(node.value)
-        # Values without parts. JSON has no NaN and no infinity, so such a float is stored as a text.
-        if cls in _JSON or (cls is float and math.isfinite(value)):
-            return value
-        if cls in _TEXTS:
-            write, _ = _TEXTS[cls]
-            return {"type": cls.__name__, "text": write(value)}
-        if isinstance(value, enum.Enum):
-            # A combination of flags has no single name, so its number is stored.
-            return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
+        value = node.value
+        if is_scalar(value):
+            return _encode_scalar(value)
         if isinstance(value, type):
             return {"class": class_name(value)}
-        # Objects that the reader has already: in its root, or from an earlier part of this encoding.
         if id(value) in self._paths:
             return {"at": encode_path(self._paths[id(value)])}
         if id(value) in self._numbers:
             return {"same": self._numbers[id(value)]}
-        # A new object. The snapshot has no parts for an object that it cannot look into.
-        if node.parts is None:
+        return self._new(node, depth)
+
+    def _new(self, node: Node, depth: int) -> dict[str, Any]:
+        """Encodes an object that the reader does not have yet."""
+        value, cls = node.value, type(node.value)
+        if node.parts is None:  # the snapshot cannot look into the object
             raise Unstorable(f"a {cls.__name__} is not data")
         if depth > _MAX_DEPTH:
             raise Unstorable(f"the data has more than {_MAX_DEPTH} levels")
@@ -127,7 +92,7 @@ class Decoder:
         """Returns a value. It can raise any exception if the classes or the root differ from those of the writer."""
         match encoded:
             case {"type": name, "text": text}:
-                return _READERS[name](text)
+                return TEXT_CODECS_BY_NAME[name].read(text)
             case {"enum": name, "member": member}:
                 cls = _class_of(name)
                 if not issubclass(cls, enum.Enum):
@@ -151,19 +116,23 @@ class Decoder:
         """Creates an object from its encoded parts, without calling the constructor of its class."""
         if not is_transparent(cls):
             raise Unstorable(f"a {cls.__name__} is not data")
-        if issubclass(cls, tuple):
-            made: Any = tuple.__new__(cls, [self.value(value) for kind, _, value in parts if kind == "item"])
-        elif issubclass(cls, frozenset):
-            made = frozenset.__new__(cls, [decode(name) for kind, name, _ in parts if kind == "member"])
-        else:
-            made = cls.__new__(cls)
-            self._objects.append(made)
-            if isinstance(made, deque):
-                deque.__init__(made, (), maxlen)
-        # An immutable container has got its items above. All other parts are set now.
+        made = self._allocate(cls, parts, maxlen)
+        has_its_contents = isinstance(made, tuple | frozenset)
         for kind, name, value in parts:
-            if kind not in ("item", "member") or not isinstance(made, tuple | frozenset):
+            if not (has_its_contents and kind in ("item", "member")):
                 set_part(made, decode_key([kind, name]), self.value(value))
+        return made
+
+    def _allocate(self, cls: Any, parts: list[Any], maxlen: int | None) -> Any:
+        """Returns an empty object. Only an immutable container gets its contents at once."""
+        if issubclass(cls, tuple):
+            return tuple.__new__(cls, [self.value(value) for kind, _, value in parts if kind == "item"])
+        if issubclass(cls, frozenset):
+            return frozenset.__new__(cls, [decode(name) for kind, name, _ in parts if kind == "member"])
+        made = cls.__new__(cls)
+        self._objects.append(made)
+        if isinstance(made, deque):
+            deque.__init__(made, (), maxlen)
         return made
 
 
@@ -185,6 +154,16 @@ def encode_path(path: Path) -> list[Any]:
 def decode_key(encoded: list[Any]) -> Key:
     """Returns one element of a path."""
     return encoded[0], decode(encoded[1])
+
+
+def _encode_scalar(value: Any) -> Any:
+    cls = type(value)
+    if cls in _JSON or (cls is float and math.isfinite(value)):  # JSON has no NaN and no infinity
+        return value
+    if cls in TEXT_CODECS:
+        return {"type": cls.__name__, "text": TEXT_CODECS[cls].write(value)}
+    # A combination of flags has no single name, so its number is stored.
+    return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
 
 
 def _encode_key(key: Key) -> list[Any]:

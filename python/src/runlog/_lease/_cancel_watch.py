@@ -9,7 +9,8 @@ import time
 from collections.abc import Mapping
 from typing import Protocol
 
-from .._cluster._nodes import POLL_TIME, Nodes, milliseconds
+from .._cluster._api_paths import milliseconds
+from .._cluster._nodes import POLL_TIME, Nodes
 from .._errors import RunlogError
 
 _SHORT_RUN_TIME = 0.05  # a run that ends within this time causes no request

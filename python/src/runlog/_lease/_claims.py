@@ -9,9 +9,11 @@ from collections.abc import Callable
 from typing import cast
 
 from .._api_types import ClaimResponse, JsonObject, LeasedRun, LeaseRef
+from .._cluster._api_paths import milliseconds, run_path
 from .._cluster._conversation_cache import MIN_CONVERSATION_BYTES
 from .._cluster._levels import LEVEL_13_LIFETIMES, Levels
-from .._cluster._nodes import OLD_CLUSTER_CODES, POLL_TIME, Nodes, milliseconds, run_path
+from .._cluster._nodes import POLL_TIME, Nodes
+from .._cluster._request_failures import OLD_CLUSTER_CODES
 from .._errors import RunlogError
 from ._concurrency_slots import ConcurrencySlots
 

@@ -8,7 +8,7 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import NoReturn
 
-from ._leases import HeldRun
+from ._held_run import HeldRun
 
 
 class DrainGate:

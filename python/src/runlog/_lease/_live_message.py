@@ -6,7 +6,8 @@ from typing import Literal
 
 from .._api_types import JsonObject
 from .._events import WITHDRAWN, of_subagent, with_metadata
-from ._run_writer import RunWriter, delta_head
+from ._append_queue import delta_head
+from ._run_writer import RunWriter
 
 _MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append
 

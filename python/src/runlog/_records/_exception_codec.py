@@ -37,11 +37,8 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
     """
     error = original_of(error)
     cls = type(error)
-    # For a group: its exceptions share the remaining room equally.
-    inner_errors = exceptions_in(error)[: room - 1]
-    inner_causes = [cause_of(inner, (room - 1) // len(inner_errors)) for inner in inner_errors]
+    inner_causes = _causes_in_group(error, room - 1)
     sole_inner_cause = inner_causes[0] if len(inner_causes) == 1 else {}
-    bases = [base for base in cls.__mro__[1:] if issubclass(base, BaseException)]
     cause = {
         "name": cut(cls.__name__),
         "message": cut(message_of(error)),
@@ -49,7 +46,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
         "status": sole_inner_cause.get("status", _status_of(error)),
         "refusal": cut(error.detail) if isinstance(error, RunlogError) and error.code == "too_large" else None,
         "class": class_name(cls),
-        "bases": None if cls.__module__ == "builtins" else [class_name(base) for base in bases],
+        "bases": _base_names_of(cls),
         "args": _args_of(error),
         "attributes": _attributes_of(error) or None,
         "exceptions": inner_causes or None,
@@ -73,12 +70,26 @@ def cut(text: str) -> str:
     return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
 
 
+def _causes_in_group(error: BaseException, room: int) -> list[JsonObject]:
+    """Encodes the exceptions of a group, which share the room equally."""
+    inner_errors = exceptions_in(error)[:room]
+    return [cause_of(inner, room // len(inner_errors)) for inner in inner_errors]
+
+
+def _base_names_of(cls: type) -> list[str] | None:
+    if cls.__module__ == "builtins":
+        return None
+    return [class_name(base) for base in cls.__mro__[1:] if issubclass(base, BaseException)]
+
+
 def _recreate(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
     """Creates an exception with the stored message. `is_base` says that `cls` is only a base of the stored class."""
     message = cause["message"]
     # A standard exception group needs its inner exceptions as an argument of its constructor.
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
-        group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
+        group: BaseException = cls(
+            cause.get("args", [message])[0], [exception_of(inner) for inner in cause["exceptions"]]
+        )
         return group
     # Use the class itself if its `__str__` gives the stored message. It may not, because `__init__` has not run.
     if not is_base:
@@ -92,7 +103,7 @@ def _recreate(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
 
 def _instance(cls: Any, cause: JsonObject) -> BaseException:
     """Creates an instance with the constructor of its built-in base, and sets the stored attributes."""
-    base: Any = next(one for one in cls.__mro__ if one.__module__ == "builtins" and issubclass(one, BaseException))
+    base: Any = next(base for base in cls.__mro__ if base.__module__ == "builtins" and issubclass(base, BaseException))
     args = cause.get("args", [cause["message"]])
     error: BaseException = base.__new__(cls, *args)
     with contextlib.suppress(TypeError):  # its arguments were not JSON

@@ -99,12 +99,12 @@ def public_in(error: BaseException) -> JsonObject | None:
 
     A `__context__` does not count, because the program has handled that error.
     """
-    for one in _tree_of(error, with_contexts=False):
-        if stored := vars(one).get(_PUBLIC):
+    for linked in _tree_of(error, with_contexts=False):
+        if stored := vars(linked).get(_PUBLIC):
             return dict(stored)
         # A PublicError whose constructor has not run can lack these attributes.
-        if isinstance(one, PublicError) and {"code", "message"} <= vars(one).keys():
-            return {"code": cut(one.code), "message": cut(one.message)}
+        if isinstance(linked, PublicError) and {"code", "message"} <= vars(linked).keys():
+            return {"code": cut(linked.code), "message": cut(linked.message)}
     return None
 
 
@@ -168,7 +168,7 @@ def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
 
 def _cause_of_step_in(error: BaseException) -> JsonObject | None:
     """Returns the stored cause of the first failed step in an exception's chain."""
-    return next((vars(one)[_STORED]["cause"] for one in _tree_of(error) if _STORED in vars(one)), None)
+    return next((vars(linked)[_STORED]["cause"] for linked in _tree_of(error) if _STORED in vars(linked)), None)
 
 
 def _stored_cause(record: JsonObject) -> JsonObject:
@@ -183,7 +183,7 @@ def _stored_cause(record: JsonObject) -> JsonObject:
 
 def _by_field(error: BaseException, run_id: str) -> JsonObject:
     """Returns the field `by`: the steps of this run whose failures have led to an exception."""
-    steps = (vars(one)[_STEP] for one in _tree_of(error) if _STEP in vars(one))
+    steps = (vars(linked)[_STEP] for linked in _tree_of(error) if _STEP in vars(linked))
     names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_BY]
     return {"by": names} if names else {}
 
@@ -191,15 +191,15 @@ def _by_field(error: BaseException, run_id: str) -> JsonObject:
 def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[BaseException]:
     """Yields an exception, its causes and the exceptions in its groups. It does not descend into a step's error."""
     found, seen = [error], {id(error)}
-    for one in found:
-        yield one
-        if _STEP in vars(one):
+    for linked in found:
+        yield linked
+        if _STEP in vars(linked):
             continue
-        context = one.__context__ if with_contexts else None
-        for other in (*exceptions_in(one), one.__cause__, context):
-            if other is not None and id(other) not in seen:
-                seen.add(id(other))
-                found.append(other)
+        context = linked.__context__ if with_contexts else None
+        for next_error in (*exceptions_in(linked), linked.__cause__, context):
+            if next_error is not None and id(next_error) not in seen:
+                seen.add(id(next_error))
+                found.append(next_error)
 
 
 def _stack_of(error: BaseException) -> str:

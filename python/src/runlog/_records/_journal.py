@@ -1,7 +1,7 @@
 """The journal: what the earlier hosts of a run have stored, indexed by step name.
 
 A host that takes over a run executes the agent from its start, and skips the finished steps. So it first reads the
-run's events and step records into a Journal (`read_journal`). The replay then looks up each step there.
+run's events and step records into a Journal (`_journal_reading.py`). The replay then looks up each step there.
 
 One field of a step record tells its kind, and holds the step's name:
 
@@ -22,23 +22,16 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from .._api_types import EventEnvelope, JsonObject
-from .._cluster._nodes import Nodes
-from .._cluster._run_reads import StepRecords, read_input, read_other_events, read_step_records
-from .._events import WITHDRAWN
-from .._lease._leases import EPOCHS_PER_CYCLE, HeldRun
+from .._api_types import JsonObject
+from .._cluster._step_record_reads import StepRecords
 from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
-from ._text_deduplication import with_texts
 
 # Placeholder offsets for the records and tool calls of retried runs. Both sort before all offsets of this run. The
 # records sort first, so `continue_earlier_tool` does not take such a tool call for a new one.
 _RETRIED_RECORD_OFFSET = -2
 _RETRIED_CALL_OFFSET = -1
-
-# For each kind of event that has a start and an end: the field with its id.
-_STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL_CALL": "toolCallId"}
 
 
 @dataclass
@@ -57,7 +50,6 @@ class Journal:
     records_by_scope: defaultdict[str, list[TimedRecord]] = field(default_factory=lambda: defaultdict(list))
     """The records of the steps in each scope, by the prefix of their names."""
     attempt_counts: Counter[str] = field(default_factory=Counter)
-    """The number of attempts of each step."""
     begin_records: dict[str, JsonObject] = field(default_factory=dict)
     """The newest `begin` record of each step."""
     retry_counts: Counter[str] = field(default_factory=Counter)
@@ -77,7 +69,6 @@ class Journal:
     withdrawals: dict[tuple[str, str], JsonObject] = field(default_factory=dict)
     """For each message and tool call that has no end event, the event that withdraws it. The key is (kind, id)."""
     has_result_by_call_id: dict[str, bool] = field(default_factory=dict)
-    """For each tool call, whether it has a result."""
     retried_calls: set[str] = field(default_factory=set)
     """The ids in `has_result_by_call_id` that belong to retried runs."""
     has_turns: bool = False
@@ -97,7 +88,6 @@ class Journal:
     cut_offs: int = 0
     """How many serverless invocations have cut the run off since its last finished step."""
     releases_to_wait: int = 0
-    """The number of hosts that have released the run because it waited."""
     first_read_at: float = math.inf
     """The monotonic time at which the first records arrived. It is the start of the replay."""
 
@@ -105,10 +95,8 @@ class Journal:
     _last_failed_attempts: Counter[str] = field(default_factory=Counter)
     # The inner steps that have failed on this host, and that the next attempt of their outer step runs again.
     _failed_here: set[str] = field(default_factory=set)
-    # For each step: the offset of its first `begin`.
-    _first_begins: dict[str, int] = field(default_factory=dict)
-    # For each tool call: the offset of its first TOOL_CALL_START.
-    _first_starts: dict[str, float] = field(default_factory=dict)
+    _first_begin_offset_by_step: dict[str, int] = field(default_factory=dict)
+    _first_start_offset_by_call_id: dict[str, float] = field(default_factory=dict)
 
     @property
     def has_decisions(self) -> bool:
@@ -134,7 +122,9 @@ class Journal:
         # The failed attempts of retried runs do not use up the retries of this run's steps.
         self.retry_counts.clear()
         self.retried_calls = {*read.retried_calls}
-        self._first_starts = dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_starts
+        self._first_start_offset_by_call_id = (
+            dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_start_offset_by_call_id
+        )
         for call_id in (*read.retried_calls, *read.retried_results):
             self.has_result_by_call_id.setdefault(call_id, call_id in read.retried_results)
 
@@ -145,7 +135,7 @@ class Journal:
             if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
                 self.has_result_by_call_id[call_id] = kind == "TOOL_CALL_RESULT"
             if kind == "TOOL_CALL_START":
-                self._first_starts.setdefault(call_id, offset)
+                self._first_start_offset_by_call_id.setdefault(call_id, offset)
 
     def add_record(self, record: JsonObject, offset: int | None = None) -> str:
         """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
@@ -162,7 +152,7 @@ class Journal:
             self.begin_records[name] = record
             self.retry_times.pop(name, None)
             if offset is not None:
-                self._first_begins.setdefault(name, offset)
+                self._first_begin_offset_by_step.setdefault(name, offset)
         elif "cancelled" in record:
             self.cancelled[name] = record
         elif "retry" in record:
@@ -197,7 +187,7 @@ class Journal:
         for tool in self.earlier_steps.tools:
             if tool.name == name and tool.outcome:
                 record = tool.outcome
-                attempts = sum(one.get("begin") == name for one in tool.records)
+                attempts = sum(earlier.get("begin") == name for earlier in tool.records)
         return record is not None and not record.get("interrupted") and attempts == attempt
 
     def continue_earlier_tool(self, call_id: str, name: str) -> EarlierStep | None:
@@ -209,10 +199,10 @@ class Journal:
         """
         if name in self.earlier_steps.continued_tools:
             return self.earlier_steps.continued_tools[name]
-        # This run has made the tool call itself if a TOOL_CALL_START precedes the step's first `begin`.
-        start = self._first_starts.get(call_id)
-        is_new_call = start is not None and (name not in self._first_begins or start < self._first_begins[name])
-        if is_new_call or not (tool := self.earlier_steps.tool(call_id)):
+        if self._is_call_of_this_run(call_id, name):
+            return None
+        tool = self.earlier_steps.tool(call_id)
+        if tool is None:
             return None
         self.continue_tool(name, tool)
         return tool
@@ -238,6 +228,12 @@ class Journal:
         for prefix, records in inner.items():
             self.records_by_scope[prefix][:0] = records
 
+    def _is_call_of_this_run(self, call_id: str, name: str) -> bool:
+        """Returns whether a TOOL_CALL_START of the call precedes the first `begin` of the step `name`."""
+        start = self._first_start_offset_by_call_id.get(call_id)
+        begin = self._first_begin_offset_by_step.get(name)
+        return start is not None and (begin is None or start < begin)
+
     def _reset_inside(self, prefix: str) -> None:
         """Resets the state of the steps below a scope prefix, for the next attempt of their outer step.
 
@@ -257,152 +253,6 @@ class Journal:
                 by_step.pop(name, None)
 
 
-@dataclass
-class _RunEvents:
-    """What the reader of the step records needs from the run's other events."""
-
-    by_offset: dict[int, JsonObject] = field(default_factory=dict)
-    """The events to which a record can refer."""
-    wait_offsets: list[int] = field(default_factory=list)
-    """The offsets at which hosts have released the run to wait."""
-    tail: float = math.inf
-    """The end of the run's log when the events were read."""
-
-
-async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
-    """Reads a run that this host has acquired. It skips each request whose data came with the claim's response."""
-    run_id, claim = held_run.run_id, held_run.claim or {}
-    journal = Journal(takeovers=held_run.lease_number - 1)
-
-    # Get the events that are not step records.
-    has_only_run_started = claim.get("tail") == 1 and claim.get("input") is not None
-    if has_only_run_started:
-        events = _RunEvents()
-        journal.started = {
-            "type": "RUN_STARTED",
-            "threadId": held_run.thread_id,
-            "runId": run_id,
-            "input": claim["input"],
-        }
-    else:
-        envelopes, tail = await read_other_events(nodes, run_id)
-        events = _index_events(journal, envelopes, tail)
-        # A retry has the input of the first run that it repeats.
-        if held_run.is_retry and journal.started:
-            journal.started["input"] = claim.get("input") or await read_input(nodes, held_run.first_run_id)
-
-    # Get the step records, of this run and of the runs that it continues.
-    has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry
-    if has_no_records:
-        read = StepRecords()
-    else:
-        read = await read_step_records(nodes, run_id, held_run.thread_id, resumes=journal.has_decisions)
-    journal.first_read_at = read.first_read_at
-    _index_records_of_other_runs(journal, held_run, read)
-    _index_records_of_this_run(journal, held_run, read, events)
-
-    journal.has_graph = any(_is_of_graph(timed.record) for timed in journal.records_by_scope[""])
-    if journal.has_graph:
-        journal.records_by_scope[""] = _without_graphs(journal.records_by_scope[""])
-    return journal
-
-
-def _index_events(journal: Journal, envelopes: Iterable[EventEnvelope], tail: float) -> _RunEvents:
-    """Adds the events that are not step records to the journal."""
-    events = _RunEvents(tail=tail)
-    for envelope in envelopes:
-        offset, event = envelope["offset"], envelope["event"]
-        if event["type"] == "RUN_STARTED":
-            journal.started = event
-        elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
-            events.wait_offsets.append(offset)
-        elif not event["type"].endswith("_CONTENT"):
-            events.by_offset[offset] = event
-        journal.add_events([event], offset)
-        _track_open_streams(journal.withdrawals, event)
-    return events
-
-
-def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: StepRecords) -> None:
-    """Adds the records of retried runs and of earlier runs to the journal."""
-    earlier_records = [stored for step in read.earlier for stored in step.get("records") or ()]
-    # Convert the deadlines in the records to this host's clock, in place.
-    for stored in (*read.retried, *earlier_records):
-        held_run.clock.convert(stored["event"])
-    journal.earlier_steps = EarlierSteps(read.earlier)
-    journal.add_retried_runs(read)
-
-
-def _index_records_of_this_run(journal: Journal, held_run: HeldRun, read: StepRecords, events: _RunEvents) -> None:
-    """Adds the run's own records to the journal, and counts the hosts that have died since the last progress.
-
-    *Progress* is a finished step. Each host has a lease number, from 1. The count in `journal.takeovers` begins at the
-    host that has made the last progress, and leaves out the hosts that have released the run.
-
-    For example, this is host 5. Host 2 has finished a step and died, host 3 has released the run, and host 4 has died.
-    The count is 5 - 2 - 1 = 2, for the hosts 2 and 4.
-    """
-    last_progress_offset = -1
-    for offset, epoch, time, record in read.rows:
-        if held_run.is_read_only and offset >= events.tail:  # the run's real host has appended this meanwhile
-            break
-        if "clock" in record:
-            held_run.clock.convert(record)
-        if "usage" in record:
-            journal.usage += _tokens_in(record)
-        if "told" in record and "instructions" in record:  # the instructions that a model has got
-            journal.instruction_digests.add(str(record.get("digest")))
-        if "shown" in record:  # the key of events that were published outside steps
-            journal.published_keys.add(str(record["shown"]))
-        if name := journal.add_record(record, offset):
-            journal.records_by_scope[scope_of(name)].append(TimedRecord(record, epoch, time))
-
-        # An interrupted step is not progress. Otherwise a run that kills its host in each step would never fail.
-        is_progress = "step" in record and not record.get("interrupted")
-        if is_progress:
-            lease_number_of_writer = epoch % EPOCHS_PER_CYCLE
-            journal.takeovers = held_run.lease_number - lease_number_of_writer
-            last_progress_offset = offset
-            journal.cut_offs = 0
-            if "emitted" in record or "result" in record:
-                _complete_from_events(record, offset, events.by_offset)
-        elif record.get("released"):  # this host has given the run up, and has not died
-            journal.takeovers -= 1
-            if record.get("cutOff") is True:
-                journal.cut_offs += 1
-
-    journal.releases_to_wait = len(events.wait_offsets)
-    # A host that has released the run to wait has not died either.
-    journal.takeovers -= sum(offset > last_progress_offset for offset in events.wait_offsets)
-
-
-def _complete_from_events(record: JsonObject, offset: int, events: dict[int, JsonObject]) -> None:
-    """Adds the data that a record omits because the events right before it contain that data.
-
-    The value of a record with `emitted` refers to strings in that many events. A record with `result` belongs to a
-    tool, and its value is the content of the preceding TOOL_CALL_RESULT.
-    """
-    before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
-    if "emitted" in record:
-        record["value"] = with_texts(record["value"], before)
-    elif before[0].get("type") == "TOOL_CALL_RESULT":
-        record["content"] = before[0]["content"]
-
-
-def _tokens_in(record: JsonObject) -> list[JsonObject]:
-    """Returns the token counts in a record's `usage`.
-
-    Earlier versions wrote two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
-    old tool record has the tokens of the tool's agents, and is ignored.
-    """
-    usage = record.get("usage")
-    is_old_tool = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record and "tookMs" not in record
-    if not isinstance(usage, list) or (is_old_tool and "graph" not in record):
-        return []
-    counts = [one[-1] if isinstance(one, list) else one for one in usage]
-    return [tokens for tokens in counts if isinstance(tokens, dict)]
-
-
 def _is_repeated_by_retry(outcome: JsonObject) -> bool:
     """Returns whether the next attempt of the outer step runs an inner step again. It does so after most errors.
 
@@ -411,28 +261,3 @@ def _is_repeated_by_retry(outcome: JsonObject) -> bool:
     """
     is_tool = outcome.get("step", "").rpartition("/")[2].startswith("tool:")
     return "error" in outcome and not is_tool and not is_unstored(outcome)
-
-
-def _is_of_graph(record: JsonObject) -> bool:
-    # The integration with LangGraph adds the field `graph` to records, and names its own steps `%graph…`.
-    return "graph" in record or name_of(record).startswith("%graph")
-
-
-def _without_graphs(records: list[TimedRecord]) -> list[TimedRecord]:
-    """Removes the steps of LangGraph from the replay order, because a graph continues at its checkpoint instead.
-
-    The tools of a graph cannot be told from those of `Run.tool`, so this removes all tools.
-    """
-    return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
-
-
-def _track_open_streams(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
-    """Keeps `withdrawals` up to date: an event that starts a message or a call adds one, and its end removes it."""
-    # For example, TEXT_MESSAGE_START has the stream TEXT_MESSAGE and the edge START.
-    stream, _, edge = event["type"].rpartition("_")
-    if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):
-        return
-    if edge == "START":
-        withdrawals[stream, id] = {"type": f"{stream}_END", _STREAMS[stream]: id, "metadata": WITHDRAWN}
-    elif edge == "END":
-        withdrawals.pop((stream, id), None)

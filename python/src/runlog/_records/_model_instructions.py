@@ -37,17 +37,31 @@ def instructions_record(step: str, request: JsonObject, stored: set[str]) -> Jso
 
 
 def _instructions_in(request: JsonObject) -> JsonObject:
-    # Each provider has its own field names. Instructions are in a field of the request, or in system messages.
-    conversation = dicts_in(request.get("messages"), request.get("input"))
-    given = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
-    texts = _texts_in([*given, *(one for one in conversation if one.get("role") in ("system", "developer"))])
-    names = [name for tool in dicts_in(request.get("tools"), request.get("functions")) for name in _names_of(tool)]
-    settings = {name: value for name, value in request.items() if _SETTING.fullmatch(name.replace("_", "").lower())}
     return {
-        "instructions": _shortened("\n\n".join(texts), _INSTRUCTION_CHARS),
-        "tools": [str(name)[:_NAME_CHARS] for name in names[:_MAX_TOOLS]],
-        "settings": {name: _storable(value) for name, value in settings.items() if value is not None},
+        "instructions": _shortened("\n\n".join(_system_texts_in(request)), _INSTRUCTION_CHARS),
+        "tools": _tool_names_in(request),
+        "settings": _settings_in(request),
     }
+
+
+def _system_texts_in(request: JsonObject) -> list[str]:
+    """Each provider has its own field names. Instructions are in a field of the request, or in system messages."""
+    fields = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
+    conversation = dicts_in(request.get("messages"), request.get("input"))
+    system_messages = [message for message in conversation if message.get("role") in ("system", "developer")]
+    return _texts_in([*fields, *system_messages])
+
+
+def _tool_names_in(request: JsonObject) -> list[str]:
+    names = []
+    for tool in dicts_in(request.get("tools"), request.get("functions")):
+        names += _names_of(tool)
+    return [str(name)[:_NAME_CHARS] for name in names[:_MAX_TOOLS]]
+
+
+def _settings_in(request: JsonObject) -> JsonObject:
+    settings = {name: value for name, value in request.items() if _SETTING.fullmatch(name.replace("_", "").lower())}
+    return {name: _storable(value) for name, value in settings.items() if value is not None}
 
 
 def _texts_in(value: object) -> list[str]:
@@ -55,7 +69,7 @@ def _texts_in(value: object) -> list[str]:
     if isinstance(value, dict):
         return _texts_in(value.get("text") or value.get("content") or value.get("parts"))
     if isinstance(value, list):
-        return [text for one in value for text in _texts_in(one)]
+        return [text for item in value for text in _texts_in(item)]
     return [value] if value and isinstance(value, str) else []
 
 
@@ -63,10 +77,10 @@ def _names_of(tool: JsonObject) -> list[object]:
     """Returns the names in one entry of `tools`. A provider's built-in tool has only a type, or only one field."""
     # Gemini lists several functions in one entry.
     if inner := dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
-        return [one.get("name") for one in inner]
+        return [function.get("name") for function in inner]
     # The name is in a nested object, or in the entry itself.
     owners = dicts_in([tool.get("function"), tool.get("custom"), tool])
-    name = next((one["name"] for one in owners if one.get("name")), tool.get("type"))
+    name = next((owner["name"] for owner in owners if owner.get("name")), tool.get("type"))
     return [name] if name else [*tool]
 
 

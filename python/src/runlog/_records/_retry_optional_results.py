@@ -7,15 +7,14 @@ as before. So the runlog node numbers these results (their `turn`), and this que
 
 import asyncio
 import heapq
-from collections.abc import Callable
+
+from ._event_loop_turns import after_reactions
 
 
 class OptionalResults:
     """A priority queue of the steps that wait to return an optional result."""
 
-    def __init__(self, after_reactions: Callable[[Callable[[], None]], None]) -> None:
-        """`after_reactions` calls a callback when the agent's code has had time to react to the last result."""
-        self._after_reactions = after_reactions
+    def __init__(self) -> None:
         self._waiting: list[tuple[float, int, asyncio.Future[None]]] = []  # a heap of (turn, tiebreaker, future)
         self._is_release_scheduled = False
 
@@ -25,7 +24,7 @@ class OptionalResults:
         heapq.heappush(self._waiting, (turn, id(future), future))
         if not self._is_release_scheduled:
             self._is_release_scheduled = True
-            self._after_reactions(self._release_next)
+            after_reactions(self._release_next)
         await future
 
     def _release_next(self) -> None:
@@ -35,4 +34,4 @@ class OptionalResults:
             _turn, _id, future = heapq.heappop(self._waiting)
             if not future.done():
                 future.set_result(None)
-            self._after_reactions(self._release_next)
+            after_reactions(self._release_next)

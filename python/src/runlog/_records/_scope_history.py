@@ -6,7 +6,7 @@ The order of the log is not always the order that the code saw: a call can be st
 not received yet. Such a record has the field `seen`, the number of results that the code had received by then.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from .._api_types import JsonObject
@@ -30,6 +30,12 @@ class HistoryEntry(NamedTuple):
     name: str
     seconds: float
     """How long the earlier host had been in the scope. A new host gets at least as long to repeat the entry."""
+
+
+class _UnsortedEntry(NamedTuple):
+    sort_key: int
+    """The number of results that the code had seen."""
+    entry: HistoryEntry
 
 
 def name_of(record: JsonObject) -> str:
@@ -58,34 +64,43 @@ def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
     """
     names = [name_of(timed.record) for timed in records]
     endings = _endings_of(records, names)
-    entries: list[HistoryEntry] = []
-    positions: list[int] = []  # the sort key of each entry: the number of results seen
-    result_count = 0
-    host_starts: dict[int, int] = {}  # by epoch: the time of each host's first record
+    dropped_calls = _dropped_calls_in(records)
+    entries: list[_UnsortedEntry] = []
     called: set[str] = set()
-    # A host can have dropped a model call after a change of the prompt (see `_dropped_model_calls.py`). A later host
-    # can have made that call at any time, so it sorts last.
-    without_position = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
-    for (record, epoch, time), name in zip(records, names, strict=True):
-        # How long the record's host had been in the scope. The field `ms` also includes the time of its replay.
-        milliseconds = time - host_starts.setdefault(epoch, time)
-        if "ms" in record:
-            milliseconds = max(record["ms"], milliseconds)
-        seconds = milliseconds / 1000
-        seen = min(record["seen"], result_count) if "seen" in record else result_count
-        # The first record of a step stands for its call.
-        if name not in called:
+    result_count = 0
+    for timed, name, seconds in zip(records, names, _seconds_in_scope(records), strict=True):
+        record = timed.record
+        seen = min(record.get("seen", result_count), result_count)
+        if name not in called:  # the first record of a step stands for its call
             called.add(name)
-            entries.append(HistoryEntry("call", name, seconds))
-            positions.append(len(records) if name in without_position else seen)
-        # The record that has ended the step stands for its result (`step`) or its cancel.
-        if endings.get(name) is record:
-            if "step" in record:
-                result_count += 1
-                seen = result_count
-            entries.append(HistoryEntry("result" if "step" in record else "cancel", name, seconds))
-            positions.append(seen)
-    return [entries[index] for index in sorted(range(len(entries)), key=positions.__getitem__)]
+            # A later host can have made a dropped call at any time, so it sorts last.
+            sort_key = len(records) if name in dropped_calls else seen
+            entries.append(_UnsortedEntry(sort_key, HistoryEntry("call", name, seconds)))
+        if endings.get(name) is not record:
+            continue
+        if "step" in record:
+            result_count += 1
+            entries.append(_UnsortedEntry(result_count, HistoryEntry("result", name, seconds)))
+        else:
+            entries.append(_UnsortedEntry(seen, HistoryEntry("cancel", name, seconds)))
+    entries.sort(key=lambda unsorted: unsorted.sort_key)
+    return [unsorted.entry for unsorted in entries]
+
+
+def _dropped_calls_in(records: Sequence[TimedRecord]) -> set[str]:
+    """Returns the model calls that a host has left out after a change of the prompt (see `_dropped_model_calls.py`)."""
+    prefix = scope_of(name_of(records[0].record)) if records else ""
+    return {prefix + name for timed in records for name in timed.record.get("dropped", ())}
+
+
+def _seconds_in_scope(records: Sequence[TimedRecord]) -> Iterator[float]:
+    """Yields for each record how long its host had been in the scope."""
+    first_time_by_epoch: dict[int, int] = {}
+    for record, epoch, time in records:
+        milliseconds = time - first_time_by_epoch.setdefault(epoch, time)
+        if "ms" in record:  # this also includes the time of the host's replay
+            milliseconds = max(record["ms"], milliseconds)
+        yield milliseconds / 1000
 
 
 def _endings_of(records: Sequence[TimedRecord], names: Sequence[str]) -> dict[str, JsonObject]:

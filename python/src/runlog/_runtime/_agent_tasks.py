@@ -16,7 +16,7 @@ from contextvars import ContextVar, copy_context
 from typing import Any, NoReturn
 
 from .._errors import Exited
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from .._step import Attempt, current_attempt
 from ._determinism_warnings import marking_unordered_task
 from ._exit_guard import disown, is_accident, keep

@@ -10,7 +10,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, Asyn
 from typing import Any, TypeVar
 
 from .._cluster._nodes import logger
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from .._step import Attempt
 from ._agent_tasks import cancels
 from ._exit_guard import is_accident
@@ -53,13 +53,7 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
     if not held_run.around_hook:
         return await work()
     manager = held_run.around_hook(attempt, False)  # False: not in a thread
-    stack = AsyncExitStack()  # gives both kinds of context manager the same exit
-    if isinstance(manager, AbstractAsyncContextManager):
-        await stack.enter_async_context(manager)
-    elif isinstance(manager, AbstractContextManager):
-        stack.enter_context(manager)
-    else:
-        raise TypeError(f"around must return a context manager, not {type(manager).__name__}")
+    stack = await _enter(manager)
     raised = None
     try:
         value = await work()
@@ -75,14 +69,28 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
         try:
             await stack.__aexit__(*_details_of(raised))
         except BaseException as error:
-            # If nobody has cancelled the task meanwhile, a CancelledError is a failure of the hook itself.
-            is_own_cancel = (
-                isinstance(error, asyncio.CancelledError) and cancels_before is not None and cancels_before == cancels()
-            )
-            # A real request to stop, such as a cancel or KeyboardInterrupt, passes. Other exceptions are only logged.
-            if not (is_accident(error) or is_own_cancel):
+            if not _is_failure_of_hook(error, cancels_before):
                 raise
             _report(held_run, error, raised)
+
+
+async def _enter(manager: object) -> AsyncExitStack:
+    """Enters a sync or an async context manager. The result gives both kinds the same exit."""
+    stack = AsyncExitStack()
+    if isinstance(manager, AbstractAsyncContextManager):
+        await stack.enter_async_context(manager)
+    elif isinstance(manager, AbstractContextManager):
+        stack.enter_context(manager)
+    else:
+        raise TypeError(f"around must return a context manager, not {type(manager).__name__}")
+    return stack
+
+
+def _is_failure_of_hook(error: BaseException, cancels_before: int | None) -> bool:
+    """Returns False for a real request to stop, such as a cancel or KeyboardInterrupt."""
+    if isinstance(error, asyncio.CancelledError):  # if nobody has cancelled the task meanwhile, the hook has raised it
+        return cancels_before is not None and cancels_before == cancels()
+    return is_accident(error)
 
 
 def _details_of(error: BaseException | None) -> tuple[Any, Any, Any]:

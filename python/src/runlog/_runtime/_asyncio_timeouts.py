@@ -8,7 +8,7 @@ asyncio has no public list of its timers, so this reads private attributes. It f
 
 from typing import Any
 
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from ._agent_tasks import TaskCancel, current_run
 
 # The names of the timer callbacks that implement timeouts.

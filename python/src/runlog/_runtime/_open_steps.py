@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from .._cluster._nodes import logger
 from .._errors import RunlogError
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from .._step import Attempt
 from ._agent_tasks import freeze, this_task
 from ._exit_guard import disown

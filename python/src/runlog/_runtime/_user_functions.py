@@ -1,24 +1,24 @@
 """Calls the user's step functions, which may block, hang or exit.
 
 `call` runs a function in a task or in a thread. `run_attached` and `run_detached` enclose that call for one attempt of
-a step: `run_attached` uses the caller's task, and `run_detached` a separate task, which a timeout can leave behind. The
-other public functions are small helpers for awaiting user code.
+a step: `run_attached` uses the caller's task, and `run_detached` a separate task, which a timeout can leave behind.
 """
 
 import asyncio
 import inspect
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
+from .._records._event_loop_turns import let_code_run
 from .._records._failures import timeout_error
-from .._records._replay_order import let_code_run
 from .._step import Attempt, Step
 from ._agent_tasks import cancels
 from ._around_hook import hooked_in_task
+from ._deferred_cancels import catch_cancel
 from ._exit_guard import contain_exits
 from ._open_steps import OpenSteps
-from ._threads import context_of_caller, in_thread
+from ._threads import in_thread
 
 T = TypeVar("T")
 
@@ -83,48 +83,12 @@ async def run_detached(
                 attempt.timeout = timeout_error(attempt.name, timeout)
                 await let_code_run()  # its `finally` blocks can count tokens
                 raise attempt.timeout
-    # The caller was cancelled, an outer step was cut off, or the run has stopped. The attempt gets no outcome.
-    if cancel or attempt.is_cut_off or held_run.has_stopped:
-        raise cancel or asyncio.CancelledError
-    if task.cancelled():
-        raise _nobody_has_cancelled()
-    return task.result()
-
-
-async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
-    """Awaits a coroutine in an event loop, which can be that of another thread. It gets the caller's context."""
-    if asyncio.get_running_loop() is loop:
-        return await work
-    return await asyncio.wrap_future(context_of_caller().run(asyncio.run_coroutine_threadsafe, work, loop))
+    return _outcome_of(held_run, attempt, task, cancel)
 
 
 async def await_if_needed(result: Any) -> Any:
     """Returns the result of a function that may be async, and awaits it if necessary."""
     return await result if inspect.isawaitable(result) else result
-
-
-async def catch_cancel(wait: Awaitable[object]) -> asyncio.CancelledError | None:
-    """Returns the cancel that ends a wait, for a caller that must finish something first."""
-    try:
-        await wait
-    except asyncio.CancelledError as cancel:
-        return cancel
-    return None
-
-
-async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
-    """Finishes work even if the caller is cancelled meanwhile. It then calls `hurry`, and raises the cancel at the end.
-
-    A caller can be cancelled twice, for example when asyncio.run and `serve` both end.
-    """
-    task, cancel = asyncio.create_task(work), None
-    while not task.done():
-        cancel = await catch_cancel(asyncio.wait([task])) or cancel
-        if cancel:
-            hurry()
-    if cancel:
-        raise cancel
-    return task.result()
 
 
 async def _value_of(value: Any) -> Any:
@@ -148,20 +112,31 @@ async def _wait_for_task(
         if not attempt.is_in_hook_exit:
             time_is_over.cancel()
 
+    def begin_cleanup() -> None:
+        attempt.is_cancelled = True
+        timers.append(held_run.call_later(held_run.cleanup_time, time_is_over.cancel))
+        if not held_run.has_stopped and not attempt.is_cut_off:  # otherwise the task gets its own cancel
+            task.cancel()
+
     timers = [] if timeout is None else [held_run.call_later(timeout, time_out)]
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
-        if error := await catch_cancel(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
-            # The first cancel is passed on to the task, and starts its cleanup time. Later ones are only recorded.
-            if not cancel:
-                attempt.is_cancelled = True
-                timers.append(held_run.call_later(held_run.cleanup_time, time_is_over.cancel))
-                if not held_run.has_stopped and not attempt.is_cut_off:  # otherwise the task gets its own cancel
-                    task.cancel()
-            cancel = error
+        new_cancel = await catch_cancel(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED))
+        if new_cancel and not cancel:
+            begin_cleanup()
+        cancel = new_cancel or cancel
     for timer in timers:
         timer.cancel()
     return cancel
+
+
+def _outcome_of(held_run: HeldRun, attempt: Attempt, task: asyncio.Task[T], cancel: asyncio.CancelledError | None) -> T:
+    """Returns the result of a detached attempt. It has none after a cancel, a cut-off or the stop of its run."""
+    if cancel or attempt.is_cut_off or held_run.has_stopped:
+        raise cancel or asyncio.CancelledError
+    if task.cancelled():
+        raise _nobody_has_cancelled()
+    return task.result()
 
 
 def _nobody_has_cancelled() -> RuntimeError:

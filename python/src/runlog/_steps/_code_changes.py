@@ -4,7 +4,7 @@ The calling code takes the old path if an earlier host has come past this point 
 takes the new path, and a marker step stores that choice for later hosts.
 """
 
-from .._records._replay_order import let_code_run
+from .._records._event_loop_turns import let_code_run
 from .._step import Step
 from ._execution import Execution
 from ._function_step import perform

@@ -6,7 +6,7 @@ same slots. If the waiting run kept them, the children might never begin.
 
 import asyncio
 
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from ._wait_requests import WaitRequests
 
 

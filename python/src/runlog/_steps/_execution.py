@@ -21,14 +21,15 @@ from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
 from .._events import result_event, step_record
+from .._lease._append_queue import FirstEvents
 from .._lease._drain_gate import DrainGate
-from .._lease._leases import HeldRun
-from .._lease._run_writer import FirstEvents, RunWriter
+from .._lease._held_run import HeldRun
+from .._lease._run_writer import RunWriter
 from .._lease._texts_to_withdraw import ProvisionalTexts
 from .._records._failures import failed_result, timeout_error, timeout_fields
+from .._records._fatal_state import FatalState
 from .._records._journal import Journal
 from .._records._model_instructions import instructions_record
-from .._records._replay_order import FatalState
 from .._records._steps_of_earlier_resumes import StepOrigin
 from .._runtime._determinism_warnings import check_replay
 from .._runtime._open_steps import OpenSteps

@@ -10,8 +10,8 @@ import time
 
 from .._api_types import JsonObject
 from .._lease._drain_gate import DrainGate
-from .._lease._leases import HeldRun
-from .._records._replay_order import let_code_run
+from .._lease._held_run import HeldRun
+from .._records._event_loop_turns import let_code_run
 from .._runtime._asyncio_timeouts import has_timeout, hides_timers
 from .._warnings import warn_once
 from ._step_activity import StepActivity

@@ -13,13 +13,15 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
 
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from .._lease._run_writer import RunWriter
 from .._records._dropped_model_calls import Replies
+from .._records._fatal_state import FatalState
 from .._records._journal import Journal
-from .._records._replay_order import FatalState, ReplayOrder, StepsByName
+from .._records._replay_order import ReplayOrder
 from .._records._same_name_warning import REORDERED
 from .._records._scope_history import entries_of
+from .._records._steps_by_name import StepsByName
 from .._runtime._determinism_warnings import check_name
 from .._step import Attempt, current_attempt
 from .._warnings import warn_once

@@ -7,9 +7,10 @@ The node must not skip while a run still works, and the host must learn of each 
 import asyncio
 from collections.abc import Callable
 
-from .._cluster._nodes import Nodes, milliseconds
+from .._cluster._api_paths import milliseconds
+from .._cluster._nodes import Nodes
 from .._errors import RunlogError
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from ._wait_scheduler import Waits
 
 _WAIT = 20.0  # seconds for which the node keeps the request open

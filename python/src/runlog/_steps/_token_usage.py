@@ -3,8 +3,8 @@
 import math
 
 from .._answers import UsageSoFar
+from .._cluster._api_paths import run_path
 from .._cluster._levels import LEVEL_11_JOBS
-from .._cluster._nodes import run_path
 from .._records._terminal_event import usage_field
 from ._execution import Execution
 

@@ -12,12 +12,13 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from .._api_types import JsonObject
+from .._cluster._api_paths import milliseconds, run_path
 from .._cluster._levels import Levels
-from .._cluster._nodes import Nodes, milliseconds, run_path
+from .._cluster._nodes import Nodes
 from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
 from .._events import to_bytes
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from .._records._exception_codec import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request

@@ -12,8 +12,8 @@ import time
 
 from .._errors import RunlogError, describe
 from .._lease._drain_gate import DrainGate
-from .._lease._leases import HeldRun
-from .._records._replay_order import let_code_run
+from .._lease._held_run import HeldRun
+from .._records._event_loop_turns import let_code_run
 from ._concurrency_slot import RunSlots
 from ._idle_release import IdleRelease
 from ._step_activity import StepActivity

@@ -21,10 +21,12 @@ from typing import Any, get_args, get_origin
 from .._api_types import JsonObject
 from .._events import as_text, to_text
 from .._warnings import warn_once
-from ._annotations import classes_in, field_annotations, from_json
+from ._annotation_inspection import classes_in, field_annotations
+from ._annotations import from_json
 from ._error_paths import with_location
+from ._shape_joining import join
 from ._signatures import signature_of
-from ._typed_json import Shapes
+from ._typed_json import Splitter
 
 _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "
@@ -38,41 +40,41 @@ class ResultCodec:
 
     def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
         """With `exact`, each value gets its full shape, and none is reduced to its JSON form."""
-        self._fn, self._exact, self._shapes = fn, exact, Shapes(self._is_annotated)
+        self._fn, self._exact, self._splitter = fn, exact, Splitter(self._is_annotated)
 
     def write(self, value: Any) -> tuple[str, JsonObject]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
         try:
             return self._write(value)
         except (TypeError, ValueError) as error:
-            raise with_location(error, value, "the result", lambda part: self._shapes.split(part)[0]) from None
+            raise with_location(error, value, "the result", lambda part: self._splitter.split(part)[0]) from None
 
     def _write(self, value: Any) -> tuple[str, JsonObject]:
         try:
             text = to_text(value)
         except TypeError:
-            data, shape = self._shapes.split(value)
+            data, shape = self._splitter.split(value)
             text = to_text(data)
         else:
             if _is_plain(value):
                 return text, {}
-            shape = self._shapes.split(value)[1] if self._exact else self._shape_within_json(value, text)
+            shape = self._splitter.split(value)[1] if self._exact else self._shape_within_json(value, text)
         if shape:
-            self._shapes.join(json.loads(text), shape)  # fail now if a later host could not read it
+            join(json.loads(text), shape, self._splitter.classes)  # fail now if a later host could not read it
         return text, shape
 
     def warn_of_losses(self, step: str) -> None:
         """Names the attributes that `write` has left out."""
-        if lost := ", ".join(sorted(self._shapes.lost)):
+        if lost := ", ".join(sorted(self._splitter.lost)):
             warn_once(_LOST, step, lost, about=lost)
 
     def read(self, step: str, data: Any, shape: JsonObject) -> Any:
         """Returns a stored value. If its class has moved or has another name now, the annotation is used instead."""
         annotation = self._annotation
         for cls in classes_in(annotation):
-            self._shapes.prefer(cls)
+            self._splitter.classes.add(cls)
         try:
-            return self._shapes.join(data, shape)
+            return join(data, shape, self._splitter.classes)
         except LookupError as error:
             if annotation is Any:
                 advice = "Import it, or annotate what the function returns"
@@ -86,7 +88,7 @@ class ResultCodec:
         if the JSON form changes nothing else, and the classes that the return annotation names, such as an enum.
         """
         with suppress(ValueError):  # two keys are the same in JSON
-            shape, subclasses = self._shapes.split(value)[1], self._shapes.subclasses
+            shape, subclasses = self._splitter.split(value)[1], self._splitter.subclasses
             if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
                 return shape
             # Keep annotated named tuples, if they are all that the JSON form would change.
@@ -99,7 +101,7 @@ class ResultCodec:
                 given = _with_forms_of_json(annotated)
                 if given != annotated:
                     warn_once(_FORMS_OF_JSON, self._annotation)
-                return self._shapes.split(given)[1]
+                return self._splitter.split(given)[1]
         return {}
 
     def _is_annotated(self, cls: type) -> bool:

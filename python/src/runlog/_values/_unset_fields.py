@@ -43,7 +43,7 @@ def describe_unset(value: Any) -> list[JsonObject]:
         entry: JsonObject = {}
         if is_model(type(part)) and (unset := sorted(_optional_fields(part) - part.model_fields_set)):
             entry["unset"] = unset
-        field_indexes = {name: add(one) for name, one in _fields_of(part).items()}
+        field_indexes = {name: add(field) for name, field in _fields_of(part).items()}
         entry |= _describe_fields(field_indexes, is_mapping=isinstance(part, Mapping))
         entry |= _describe_items([add(item) for item in _items_of(part)])
         if not entry:
@@ -63,36 +63,8 @@ def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) ->
 
     `without` names the top-level fields to which the description does not apply.
     """
-
-    def restore(part: Any, at: Any, skipped: Collection[str] = ()) -> None:
-        """Applies the entry with the index `at` to a part of the value."""
-        if type(at) is not int or not 0 <= at < len(entries):
-            return
-        entry = entries[at]
-        if not isinstance(entry, dict):
-            return
-        index_by_field = object_in(entry, "members")
-        fields = _fields_of(part)
-        names = {name: _names_of(part, name) for name in fields}
-        applying = [name for name in fields if not any(one in skipped for one in names[name])]
-
-        # Mark the fields of this model. Only an optional field can be unset, whatever the entry says.
-        if is_model(type(part)) and isinstance(unset := entry.get("unset"), list):
-            part.model_fields_set.difference_update(_optional_fields(part).intersection(applying, map(str, unset)))
-        # Descend into the fields. The sender may have used a model or a mapping, so the entry can have a field under
-        # its name, an alias, or the hash of either.
-        for name in applying:
-            keys = (key for one in names[name] for key in (one, _hash_of(one)))
-            index = next((index_by_field[key] for key in keys if key in index_by_field), entry.get("values"))
-            restore(fields[name], index)
-        # Descend into the items.
-        items = _items_of(part)
-        indexes = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
-        for item, index in zip(items, indexes, strict=False):
-            restore(item, index)
-
     if isinstance(entries, list):
-        restore(value, len(entries) - 1, without)
+        _restore(value, entries, len(entries) - 1, without)
 
 
 def can_have_unset(value: Any) -> bool:
@@ -100,6 +72,49 @@ def can_have_unset(value: Any) -> bool:
     if is_model(type(value)) and _optional_fields(value):
         return True
     return any(map(can_have_unset, (*_fields_of(value).values(), *_items_of(value))))
+
+
+def _restore(part: Any, entries: list[Any], index: Any, skipped: Collection[str] = ()) -> None:
+    """Applies the entry with this index to a part of the value, and descends into its fields and items."""
+    if not _is_index_of_entry(index, entries):
+        return
+    entry = entries[index]
+    fields = {name: field for name, field in _fields_of(part).items() if not _is_skipped(part, name, skipped)}
+    _mark_unset(part, entry.get("unset"), fields.keys())
+    for name, field in fields.items():
+        _restore(field, entries, _index_for_field(entry, _names_of(part, name)))
+    items = _items_of(part)
+    for item, item_index in zip(items, _indexes_for_items(entry, len(items)), strict=False):
+        _restore(item, entries, item_index)
+
+
+def _is_index_of_entry(index: Any, entries: list[Any]) -> bool:
+    return type(index) is int and 0 <= index < len(entries) and isinstance(entries[index], dict)
+
+
+def _is_skipped(owner: Any, name: str, skipped: Collection[str]) -> bool:
+    return any(alias in skipped for alias in _names_of(owner, name))
+
+
+def _mark_unset(part: Any, unset: object, field_names: Collection[str]) -> None:
+    """Marks fields of a model as not set. Only an optional field can be unset, whatever the entry says."""
+    if is_model(type(part)) and isinstance(unset, list):
+        part.model_fields_set.difference_update(_optional_fields(part).intersection(field_names, map(str, unset)))
+
+
+def _index_for_field(entry: JsonObject, names: list[str]) -> Any:
+    """The sender may have used a model or a mapping. So the entry can have a field under each name, or its hash."""
+    index_by_field = object_in(entry, "members")
+    for name in names:
+        for key in (name, _hash_of(name)):
+            if key in index_by_field:
+                return index_by_field[key]
+    return entry.get("values")
+
+
+def _indexes_for_items(entry: JsonObject, count: int) -> list[Any]:
+    indexes = entry.get("items")
+    return indexes if isinstance(indexes, list) else [entry.get("each")] * count
 
 
 def _describe_fields(indexes: dict[str, int | None], *, is_mapping: bool) -> JsonObject:

@@ -12,7 +12,7 @@ from langgraph.types import Interrupt
 
 from .._api_types import JsonObject
 from .._events import with_metadata
-from .._runtime._user_functions import uninterrupted
+from .._runtime._deferred_cancels import uninterrupted
 from .._steps._execution import Execution
 from .._warnings import warn_once
 from ._durable_tools import ToolCalls

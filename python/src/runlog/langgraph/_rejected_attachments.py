@@ -9,8 +9,9 @@ import copy
 from functools import cached_property
 from typing import Any
 
+from .._attachments._placeholders import RejectedMessages
+from .._attachments._prompt_parts import attachment_name, is_attachment
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, with_placeholders
-from .._rejected_attachments import RejectedMessages, attachment_name, is_attachment
 from ._graph_input import human_message
 from ._message_lookup import field_of, messages_in
 

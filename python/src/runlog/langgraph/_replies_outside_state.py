@@ -14,7 +14,7 @@ from collections.abc import Collection
 from itertools import takewhile
 
 from .._api_types import JsonObject
-from .._cluster._nodes import run_path
+from .._cluster._api_paths import run_path
 from .._cluster._run_reads import read_other_events
 from .._events import WITHDRAWN, withdrawal_events
 from .._lease._live_message import LiveMessage

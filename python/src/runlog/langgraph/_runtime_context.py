@@ -27,8 +27,9 @@ from langgraph.errors import GraphInterrupt
 
 from .._api_types import JsonObject
 from .._context._change_tracker import context_lost
+from .._context._diff_application import apply_changes
 from .._context._snapshot import snapshot
-from .._context._snapshot_diff import apply_changes, changes_between
+from .._context._snapshot_diff import changes_between
 from .._context._values import Unstorable
 from ._namespaces import node_namespace
 from ._private_api import ERROR, INTERRUPT

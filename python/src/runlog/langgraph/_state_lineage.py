@@ -9,7 +9,7 @@ from collections import defaultdict
 from typing import NamedTuple
 
 from .._api_types import JsonObject
-from .._cluster._run_reads import read_thread_step_records, record_content
+from .._cluster._step_record_reads import read_thread_step_records, record_content
 from .._errors import RunlogError
 from .._steps._execution import Execution
 

@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Sequence
 
 from .._api_types import JsonObject
-from .._cluster._nodes import run_path
+from .._cluster._api_paths import run_path
 from .._decisions import read_decisions
 from .._errors import RunlogError
 from .._steps._execution import Execution

@@ -6,7 +6,7 @@ A provider rejects a prompt in which a tool call has no result. So `history_for`
 from contextlib import suppress
 
 from .._api_types import JsonObject
-from .._cluster._nodes import run_path
+from .._cluster._api_paths import run_path
 from .._errors import StepFailed
 from .._events import result_event
 from .._step import Step

@@ -13,8 +13,9 @@ from .._durations import timeout_of
 from .._errors import StepFailed
 from .._option_names import flag_of
 from .._retry import Backoff, Retry
-from .._runtime._threads import context_of_caller
-from .._runtime._user_functions import call, in_loop
+from .._runtime._thread_origins import context_of_caller
+from .._runtime._threads import in_loop
+from .._runtime._user_functions import call
 from .._step import Step, current_step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform

@@ -12,7 +12,8 @@ from collections.abc import AsyncGenerator, Callable, Coroutine
 from http.cookiejar import CookieJar, DefaultCookiePolicy
 from typing import Any, NamedTuple, TypeVar
 
-from .._runtime._threads import outside_runs, running_loop
+from .._runtime._thread_origins import outside_runs
+from .._runtime._threads import running_loop
 
 T = TypeVar("T")
 

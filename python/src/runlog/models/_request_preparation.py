@@ -11,7 +11,7 @@ from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import parse_object
 from .._run import Run
-from .._runtime._threads import context_of_caller
+from .._runtime._thread_origins import context_of_caller
 from ._background_responses import BackgroundResponses, is_unfinished
 from ._httpx_client_cache import package_of
 from ._request_recognition import ModelRequest, is_unsupported_bedrock_call, model_request, poll_request, polled_id

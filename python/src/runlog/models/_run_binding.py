@@ -16,11 +16,11 @@ from typing import Any, NoReturn, TypeVar, cast, overload
 from .._deprecated import deprecated
 from .._errors import RunlogError
 from .._option_names import with_checked_options
-from .._records._replay_order import let_code_run
+from .._records._event_loop_turns import let_code_run
 from .._retry import Retry
 from .._run import Run, run_of_agent
 from .._runtime._open_steps import bound_to
-from .._runtime._threads import context_of_caller
+from .._runtime._thread_origins import context_of_caller
 from .._step import Step, current_attempt
 from .._steps._scope import current_framework
 from ._httpx_client_cache import HttpxClientCache

@@ -6,7 +6,7 @@ It does not if the call must not get a result yet, or gets it from the step of a
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import result_event
-from .._lease._run_writer import REJECTIONS
+from .._lease._append_sender import REJECTIONS
 from .._steps._execution import Execution
 from .._steps._scope import escape
 from .._warnings import warn_once

@@ -16,8 +16,7 @@ from .._durations import timeout_of
 from .._errors import RunlogError, StepFailed
 from .._option_names import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
-from .._runtime._threads import in_thread
-from .._runtime._user_functions import in_loop
+from .._runtime._threads import in_loop, in_thread
 from ._calling_run import run_for_model_request, wait_for
 from ._failures import ModelError, SdkResponse, response_for_error
 from ._httpx_client_cache import HttpxClientCache, package_of

@@ -18,8 +18,9 @@ from agents import Agent, RunResult, RunState, ToolApprovalItem
 
 from .._api_types import JsonObject
 from .._call_ids import logged_id
+from .._context._diff_application import apply_changes
 from .._context._snapshot import snapshot
-from .._context._snapshot_diff import apply_changes, changes_between
+from .._context._snapshot_diff import changes_between
 from .._context._values import Unstorable
 from .._decisions import Decision, outdated_error
 from .._errors import RunlogError

@@ -19,7 +19,7 @@ from .._call_ids import open_call_ids, without_suffix
 from .._errors import StepFailed
 from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
-from .._runtime._user_functions import in_loop
+from .._runtime._threads import in_loop
 from .._step import Step, current_attempt, current_step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform

@@ -16,7 +16,8 @@ from agents import (
 )
 
 from .._api_types import JsonObject
-from .._runtime._user_functions import await_if_needed, in_loop
+from .._runtime._threads import in_loop
+from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape
 from ._invoke_state import Invocation

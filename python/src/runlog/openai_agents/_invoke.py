@@ -22,7 +22,8 @@ from .._events import needs_metadata
 from .._option_names import check_names, flag_of
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, without_untrusted
 from .._run import Run
-from .._runtime._user_functions import await_if_needed, uninterrupted
+from .._runtime._deferred_cancels import uninterrupted
+from .._runtime._user_functions import await_if_needed
 from .._step import current_step
 from .._steps._execution import Execution
 from ._agent_discovery import team_of

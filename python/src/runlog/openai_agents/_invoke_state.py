@@ -16,7 +16,7 @@ from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._context._change_tracker import change_tracker_of
 from .._errors import StepFailed
-from .._runtime._user_functions import in_loop
+from .._runtime._threads import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform

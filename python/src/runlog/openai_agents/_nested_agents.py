@@ -17,7 +17,7 @@ from pydantic_core import to_json
 
 from .._api_types import JsonObject
 from .._errors import StepInterrupted
-from .._runtime._threads import context_of_caller
+from .._runtime._thread_origins import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scope import escape
 from .._warnings import warn_once

@@ -9,7 +9,7 @@ import asyncio
 from typing import NamedTuple
 
 from .._api_types import JsonObject
-from .._cluster._run_reads import read_step_records
+from .._cluster._step_record_reads import read_step_records
 from .._decisions import Decision, outdated_error, read_decisions
 from .._steps._execution import Execution
 

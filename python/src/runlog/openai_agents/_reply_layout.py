@@ -17,7 +17,8 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._call_ids import provider_id
-from .._cluster._run_reads import read_events, read_step_records
+from .._cluster._run_reads import read_events
+from .._cluster._step_record_reads import read_step_records
 from .._earlier_turn_records import cache_of
 from .._events import to_bytes
 from .._records._steps_of_earlier_resumes import with_content

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from .._lease._leases import HeldRun
+from .._lease._held_run import HeldRun
 from ._crash_points import CrashPoint
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from .._errors import StepFailed
 from .._lease._crash_points import CrashProbe, Moment
-from .._runtime._threads import context_of_caller
+from .._runtime._thread_origins import context_of_caller
 from .._step import current_attempt
 from .._steps._execution import Execution
 from ._call_site import line_of_caller

@@ -16,9 +16,9 @@ from datetime import timedelta
 from typing import Any
 
 from .._client import Client
+from .._cluster._api_paths import milliseconds
 from .._cluster._connections import Connections
 from .._cluster._http import Request
-from .._cluster._nodes import milliseconds
 from .._durations import seconds_of
 
 LONGEST_SKIP = 400 * 86_400

@@ -16,7 +16,7 @@ from typing import Any, cast
 from .._api_types import JsonObject
 from .._client import Client
 from .._run import Agent, Run
-from .._runtime._threads import context_of_caller
+from .._runtime._thread_origins import context_of_caller
 from .._runtime._user_functions import await_if_needed
 from .._typed import name_of_agent
 from ._agent_under_test import AgentUnderTest

@@ -1,0 +1,33 @@
+"""Classifies the failures of requests: may the fault pass, and may the request have had its effect?
+
+An attempt without a response from runlog fails with the code `unreachable`.
+"""
+
+from http import HTTPStatus
+
+from .._errors import RunlogError
+from ._http import NoAnswer
+
+TRANSIENT_STATUSES = {408, 429, 500, 502, 503, 504}
+OLD_CLUSTER_CODES = ("not_found", "upgrade_pending")
+"""The codes of a node that does not know a request."""
+
+
+def is_transient(status: int) -> bool:
+    """Returns whether the status of a failed request suggests a fault that passes."""
+    return status in TRANSIENT_STATUSES or status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+
+def may_be_carried_out(status: int) -> bool:
+    """Reports whether a request may have reached a node.
+
+    Only with 4xx does a proxy say that it has not passed it on.
+    """
+    return status // 100 != 4 or status == HTTPStatus.REQUEST_TIMEOUT
+
+
+def unreachable_error(url: str, error: NoAnswer) -> RunlogError:
+    """Returns the error for an attempt whose connection has failed or stayed silent."""
+    failure = RunlogError("unreachable", f"{url} does not respond: {error}")
+    failure.__cause__ = error
+    return failure

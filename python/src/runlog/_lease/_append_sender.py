@@ -1,0 +1,195 @@
+"""Sends the queued appends of one run in order, and stores each of them once, also if responses get lost.
+
+A run has one request in progress at a time. Its sequence number lets a node recognize a retry. Usually a task works
+through the queue. But if the client is busy and the queue has only text, the sender waits for the `AppendBatcher`,
+which sends the text of many runs together. Meanwhile further deltas are merged into that text.
+"""
+
+import asyncio
+import time
+from contextvars import copy_context
+from functools import partial
+
+from .._api_types import AppendNumbers, AppendResult
+from .._cluster._append_batching import AppendBatcher
+from .._cluster._shared_append_request import batch_line
+from .._errors import RunlogError
+from .._events import to_bytes
+from ._append_queue import AppendQueue, QueuedAppend
+from ._append_size_limits import check_size
+from ._held_run import HeldRun
+
+_DEFER_TIME = 0.02  # how long an event of `defer` waits for the next append
+
+REJECTIONS = ("invalid_event", "too_large")
+"""The codes with which the log rejects events because of their content. The run can continue."""
+
+
+class AppendSender:
+    """Works through an `AppendQueue`, in the event loop of its run. It is also a `BatchedAppend`."""
+
+    def __init__(self, batcher: AppendBatcher, queue: AppendQueue, held_run: HeldRun, retry_timeout: float) -> None:
+        self._batcher, self._queue, self._held_run, self._retry_timeout = batcher, queue, held_run, retry_timeout
+        self.is_broken = False
+        """Whether nothing more can be sent, after a lasting error or `close`."""
+        self._sequence = 0
+        self._sending: asyncio.Future[None] | None = None  # a task, or the wait for `on_batch_result`
+        self._is_in_batch_queue = False
+        self._start_timer: asyncio.TimerHandle | None = None
+        # The task runs in this context. In the agent's context it would count as a task of the agent, which costs more.
+        self._context = copy_context()
+
+    def start(self) -> None:
+        """Begins to send, unless a request is in progress already."""
+        if self._start_timer:
+            self._start_timer.cancel()
+            self._start_timer = None
+        if self._can_send():
+            self._sending = self._context.copy().run(self._held_run.loop.create_task, self._send_all())
+
+    def start_later(self) -> None:
+        """Calls `start` after a moment."""
+        self._start_timer = self._start_timer or self._held_run.call_later(_DEFER_TIME, self.start)
+
+    def start_or_join_batch(self) -> None:
+        """Like `start`, but text waits for a batch if the client is busy."""
+        if self._can_send() and not self._try_to_join_batch():
+            self.start()
+
+    async def drain(self) -> None:
+        """Returns when all queued events are stored, or cannot be stored."""
+        self.start()
+        while self._sending and not self._sending.done():
+            await asyncio.wait([self._sending])
+            if self._is_in_batch_queue:  # a drain does not wait for the batch, and sends the text itself
+                self.start()
+
+    async def close(self) -> None:
+        """Drops the events that are not stored yet."""
+        self.is_broken = True
+        self._queue.drop_all()
+        if self._sending:
+            self._sending.cancel()
+            await asyncio.wait([self._sending])
+
+    def on_batch_send(self) -> bytes | None:
+        """See `BatchedAppend`."""
+        self._is_in_batch_queue = False
+        if not (self._can_send() and self._queue.seal_if_only_text()):  # the queue has changed during the wait
+            self.start()
+            return None
+        self._sending = self._held_run.loop.create_future()
+        append = self._queue.oldest
+        append.batched_at = time.monotonic()
+        return batch_line(self._held_run.run_id, self._numbers(), _array_of(append.events))
+
+    def on_batch_result(self, result: AppendResult | None) -> None:
+        """See `BatchedAppend`. Without a result, the append stays sealed, and a task sends it again."""
+        assert self._sending is not None
+        if self._sending.cancelled():  # by `close`
+            return
+        self._sending.set_result(None)
+        if result is not None:
+            append = self._queue.finish_oldest()
+            self._confirm(result, append.batched_at)
+        self.start_or_join_batch()
+
+    def _can_send(self) -> bool:
+        return not self._queue.is_empty and not self.is_broken and (self._sending is None or self._sending.done())
+
+    def _try_to_join_batch(self) -> bool:
+        """If the queue has only text and the client is busy, queues it for a batch. Returns whether it is queued."""
+        if not self._queue.has_only_text or self._held_run.has_stopped:
+            return False
+        self._is_in_batch_queue = self._is_in_batch_queue or self._batcher.queue_text_if_busy(self)
+        return self._is_in_batch_queue
+
+    async def _send_all(self) -> None:
+        """Sends the appends of the queue in order, and gives their callers the results."""
+        # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
+        # The next task then repeats the same request.
+        while not self._queue.is_empty:
+            appends = self._queue.seal_next_request()
+            oldest = appends[0]
+            try:
+                await _prepend_first_events(oldest)
+                await self._send(_events_of(appends), was_batched=bool(oldest.batched_at))
+            except RunlogError as error:
+                if not _can_continue_after(error, appends):
+                    # After too_large, the host can still end the run.
+                    self._stop_run(error, is_lasting=error.code != "too_large")
+                    return
+                if oldest.includes_next:  # send the two appends apart, so that only the cause fails
+                    oldest.includes_next = False
+                    continue
+                _report_rejection(oldest, error)
+            except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
+                self._stop_run(_internal_error(defect), is_lasting=True)
+                return
+            for _ in appends:
+                self._queue.finish_oldest()
+            if self._try_to_join_batch():
+                return
+
+    async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
+        numbers, body = self._numbers(), _array_of(events)
+        sent_at = time.monotonic()
+        result = await self._batcher.send(
+            self._held_run.run_id,
+            numbers,
+            body,
+            retry_timeout=self._retry_timeout,
+            extra_time=partial(self._held_run.extra_retry_time, sent_at),
+            on_fence=self._next_sequence,
+            was_batched=was_batched,
+        )
+        self._confirm(result, sent_at)
+
+    def _numbers(self) -> AppendNumbers:
+        epoch = self._held_run.epoch  # each epoch has one writer, so all hosts can use the same producer
+        return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
+
+    def _next_sequence(self) -> None:
+        self._sequence += 1
+
+    def _confirm(self, result: AppendResult, sent_at: float) -> None:
+        self._next_sequence()
+        self._held_run.confirm_lease(sent_at)
+        self._held_run.stop_if_cancelled(result)
+
+    def _stop_run(self, error: RunlogError, *, is_lasting: bool) -> None:
+        self.is_broken |= is_lasting
+        self._held_run.stop(error)
+        self._queue.drop_all()
+
+
+async def _prepend_first_events(append: QueuedAppend) -> None:
+    """Computes the first events of an append, now that all earlier events are stored."""
+    if append.first_events:
+        first_events = await append.first_events()
+        append.events[:0] = map(to_bytes, first_events)
+        append.first_events = None
+        check_size(append.events)
+
+
+def _can_continue_after(error: RunlogError, appends: list[QueuedAppend]) -> bool:
+    return appends[-1].may_be_rejected and error.code in REJECTIONS
+
+
+def _report_rejection(append: QueuedAppend, error: RunlogError) -> None:
+    if append.waiters and not append.waiters[0].done():
+        append.waiters[0].set_exception(error)
+
+
+def _internal_error(defect: Exception) -> RunlogError:
+    error = RunlogError("internal", f"an append has raised {type(defect).__name__}")
+    error.__cause__ = defect
+    return error
+
+
+def _events_of(appends: list[QueuedAppend]) -> list[bytes]:
+    return [event for append in appends for event in append.events]
+
+
+def _array_of(events: list[bytes]) -> bytes:
+    return b"[" + b",".join(events) + b"]"

@@ -1,0 +1,41 @@
+"""Checks encoded events against the limits that nodes and proxies have for one append.
+
+Callers can share an append, which saves requests. But a rejection then concerns all of them, so a shared append has
+lower limits.
+"""
+
+from .._errors import RunlogError
+
+# The node's limits for one append: its events, their nesting, its largest event, and all others together.
+MAX_EVENTS = 1000
+_MAX_DEPTH = 256
+MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
+_MAX_OTHER_BYTES = 1 << 20
+
+MAX_SHARED_EVENT_BYTES = 16_000
+_MAX_SHARED_APPEND_BYTES = 900_000  # proxies often take at most 1 MB
+
+
+def fits_shared_append(event_count: int, size: int) -> bool:
+    """Returns whether several callers may share an append with so many events and bytes."""
+    return event_count <= MAX_EVENTS and size < _MAX_SHARED_APPEND_BYTES
+
+
+def is_small_and_flat(event: bytes) -> bool:
+    """Returns whether the log surely accepts the size and the nesting of an event."""
+    # The number of brackets is a cheap upper bound of the nesting depth.
+    return len(event) <= MAX_SHARED_EVENT_BYTES and event.count(b"[") + event.count(b"{") <= _MAX_DEPTH
+
+
+def check_size(events: list[bytes]) -> None:
+    """Rejects events that no node accepts.
+
+    A node closes the connection during a request that is far too large. That would look like a failed node.
+    """
+    sizes = [len(event) for event in events]
+    if len(sizes) > MAX_EVENTS:
+        raise RunlogError("too_large", f"one append takes {MAX_EVENTS} events, not {len(sizes)}")
+    if max(sizes) > MAX_LARGEST_BYTES:
+        raise RunlogError("too_large", f"an event has {max(sizes)} bytes, and the limit is 16 MiB")
+    if sum(sizes) - max(sizes) > _MAX_OTHER_BYTES:
+        raise RunlogError("too_large", "the events of one append, without the largest one, have more than 1 MiB")
