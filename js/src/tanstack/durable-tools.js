@@ -3,13 +3,13 @@
 //
 //   - `tool:ID` runs the tool, and stores its TOOL_CALL_RESULT. This is the usual kind
 //   - `execute:ID` only keeps the output for the next host. It is used if `chat` may still change the result, for
-//     example through middleware. invoke.js then stores the result that `chat` yields, in a step `result:ID`
+//     example through middleware. invoke-state.js then stores the result that `chat` yields, in a step `result:ID`
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
-import { StepFailed, StepInterrupted } from "../steps/errors.js";
+import { StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
-import { withPartsMark } from "./to-tanstack-messages.js";
 import { withResultsInTheirTurns } from "./older-turn-interrupts.js";
+import { ToolInvocation, inputRequestOf, outputOf, validateOutput } from "./tool-invocation.js";
 /** @import { Attempt, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
@@ -45,7 +45,7 @@ export class ToolCalls {
    */
   isApproved = () => true;
   /** Whether this host has run a tool. */
-  worked = false;
+  hasRun = false;
   /** Tracks the context object, in which tools can keep values for later tools. */
   context = new ChangeTracker();
 
@@ -63,17 +63,7 @@ export class ToolCalls {
     this.#middlewareCanChangeResults = middleware.some(
       (/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk,
     );
-    const wrap = (/** @type {any[]} */ all) => all.map((tool) => this.#wrap(tool));
-    // `chat` calls this at its start and before each model call. It wraps the tools that have been added meanwhile.
-    // Before a model call, it also moves each tool result to the turn of its call.
-    const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => {
-      const wrapped = wrap(config.tools);
-      const [unknown] = this.#unmatchedNoRepeat;
-      if (phase === "beforeModel" && unknown !== undefined)
-        throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
-      if (phase !== "beforeModel") return { tools: wrapped };
-      return { tools: wrapped, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
-    };
+    const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => this.#configure(phase, config);
     // `repairToolInput` is the program's function that corrects invalid arguments. As a step, it runs only once.
     const durableRepair = async (/** @type {any} */ failed) => {
       const repair = async () => ({ input: await repairToolInput(failed) });
@@ -84,10 +74,24 @@ export class ToolCalls {
      * The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add.
      */
     this.options = {
-      tools: wrap(tools),
+      tools: tools.map((/** @type {any} */ tool) => this.#wrap(tool)),
       middleware: [...middleware, { name: "runlog", onConfig }],
       ...(typeof repairToolInput === "function" && { repairToolInput: durableRepair }),
     };
+  }
+
+  /**
+   * `chat` calls this at its start and before each model call. It wraps the tools that have been added meanwhile.
+   * Before a model call, it also moves each tool result to the turn of its call.
+   * @param {string} phase
+   * @param {any} config
+   */
+  #configure(phase, config) {
+    const tools = config.tools.map((/** @type {any} */ tool) => this.#wrap(tool));
+    if (phase !== "beforeModel") return { tools };
+    const [unknown] = this.#unmatchedNoRepeat;
+    if (unknown !== undefined) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
+    return { tools, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
   }
 
   /**
@@ -123,64 +127,26 @@ export class ToolCalls {
     const { toolCallId } = context;
     if (tool.needsApproval && !this.isApproved(toolCallId, tool.name))
       throw new Error("Nobody who may approve this call has done so.");
-    const { toolTimeoutMs: timeoutMs, signal } = this.#steps;
-    const settings = {
-      repeat: !this.#noRepeat.includes(tool.name),
-      timeoutMs,
-      endsWith: context.abortSignal ?? signal,
-      // The step records how the tool changes the context object, so that a new host can repeat those changes.
-      watch: { context: this.context, tool: tool.name },
-    };
-    /** @type {Record<string, unknown> | undefined} */
-    let metadata;
-
-    // The work of the step. The tool can add metadata to its result.
-    const run = async (/** @type {Attempt} */ { step }) => {
-      this.worked = true;
-      const setResultMetadata = (/** @type {object} */ more) => {
-        metadata = { ...metadata, ...more };
-      };
-      try {
-        const toolContext = { ...context, ...(timeoutMs && { abortSignal: step.signal }), step, setResultMetadata };
-        return await validateOutput(tool, await tool.execute(input, toolContext));
-      } catch (cause) {
-        if (isInputRequired(cause)) throw cause;
-        // This is the text that TanStack gives the model.
-        throw new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause });
-      }
+    const settings = this.#stepSettings(tool, context);
+    const invocation = new ToolInvocation(tool, input, context, settings.timeoutMs);
+    const run = (/** @type {Attempt} */ attempt) => {
+      this.hasRun = true;
+      return invocation.run(attempt);
     };
     try {
-      // There are three cases: the run has the output already, an `execute:` step, or a `tool:` step.
-      const earlierExecution = this.#steps.reuse(toolCallId);
-      const { scope } = this.#steps;
-      if (earlierExecution) {
-        // This run has executed the approved call before. That loop can have failed before it stored the result.
-        const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
-        if (!lacksResult) this.idsWithResult.add(toolCallId);
-        return outputOf(await earlierExecution, context);
-      }
-      // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
-      const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
-      // In each of these cases, the result that `chat` yields can differ from the tool's output, or needs further
-      // events.
-      const resultCanChange =
-        this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
-      if (resultCanChange) {
+      const earlierExecution = this.#reuseExecution(toolCallId);
+      if (earlierExecution) return outputOf(await earlierExecution, context);
+      if (this.#resultCanChange(tool, toolCallId)) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
-          (attempt) => run(attempt).then((output) => ({ output, metadata }), inputRequestOf),
+          (attempt) => run(attempt).then((output) => ({ output, metadata: invocation.metadata }), inputRequestOf),
           // `exact` keeps the types in the output that JSON would lose.
           { ...settings, exact: true, callId: toolCallId },
         );
         return outputOf(stored, context);
       }
-      // The metadata of the result says whether the output was a text or a list of content parts, because the log
-      // stores each output as a string.
-      const describe = (/** @type {unknown} */ output) =>
-        typeof output === "string"
-          ? { ...metadata, tanstack: { toolResultKind: "text" } }
-          : withPartsMark(output, metadata);
-      const result = this.#steps.tool(toolCallId, run, { ...settings, metadata: describe });
+      const metadata = (/** @type {unknown} */ output) => invocation.resultMetadata(output);
+      const result = this.#steps.tool(toolCallId, run, { ...settings, metadata });
       this.idsWithResult.add(toolCallId);
       return await result;
     } catch (error) {
@@ -189,40 +155,45 @@ export class ToolCalls {
       throw error;
     }
   }
-}
 
-/**
- * Gives `chat` the output of a tool, or throws the tool's request for input. Records store that request as `question`.
- * @param {import("../steps/approved-call-lock.js").Execution} execution
- * @param {any} context of the tool
- */
-function outputOf({ output, metadata, question }, context) {
-  if (question) throw question;
-  if (metadata) context.setResultMetadata(metadata);
-  return output;
-}
+  /**
+   * @param {any} tool
+   * @param {any} context
+   */
+  #stepSettings(tool, context) {
+    const { toolTimeoutMs: timeoutMs, signal } = this.#steps;
+    return {
+      repeat: !this.#noRepeat.includes(tool.name),
+      timeoutMs,
+      endsWith: context.abortSignal ?? signal,
+      // The step records how the tool changes the context object, so that a new host can repeat those changes.
+      watch: { context: this.context, tool: tool.name },
+    };
+  }
 
-/**
- * Validates the output of a tool against its schema, and returns the value that the schema makes of it.
- * @param {any} tool
- * @param {unknown} output
- */
-async function validateOutput({ outputSchema }, output) {
-  const { value, issues } = (await outputSchema?.["~standard"]?.validate?.(output)) ?? { value: output };
-  if (issues)
-    throw new Error(`Validation failed: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
-  return value;
-}
+  /**
+   * Returns the execution of an approved call, if an earlier loop of this run has executed it.
+   * @param {string} toolCallId
+   */
+  #reuseExecution(toolCallId) {
+    const execution = this.#steps.reuse(toolCallId);
+    if (!execution) return undefined;
+    // That loop can have failed before it stored the result.
+    const { scope } = this.#steps;
+    const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
+    if (!lacksResult) this.idsWithResult.add(toolCallId);
+    return execution;
+  }
 
-/** @param {any} error */
-const isInputRequired = (error) => error?.name === "MCPInputRequiredError";
-
-/**
- * Returns an MCP server's request for input as the result of a step. It is no failure: the run ends as `waiting`.
- * @param {any} error
- */
-function inputRequestOf(error) {
-  if (!isInputRequired(error)) throw error;
-  const { name, kind, request, reason } = error;
-  return { question: { name, kind, request, reason } };
+  /**
+   * Reports whether the result that `chat` yields can differ from the tool's output, or needs further events.
+   * @param {any} tool
+   * @param {string} toolCallId
+   */
+  #resultCanChange(tool, toolCallId) {
+    const { scope } = this.#steps;
+    // An older version ran an edited call as a `tool:` step. If such a step has begun, this host continues it.
+    const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
+    return this.#middlewareCanChangeResults || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp;
+  }
 }

@@ -115,33 +115,76 @@ function segmentsOf(head, blocks, byId) {
   const rests = new Map(
     blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]),
   );
-  // `blockOrder` is TanStack's own field for the order of the reasoning, texts and tool calls in one message.
-  const empty = () => /** @type {Json} */ ({ thoughts: [], content: null, toolCalls: undefined, blockOrder: [] });
-  let last = empty();
-  const segments = [last];
+  let segment = new Segment();
+  const segments = [segment];
   for (const { type, of, length } of blocks) {
     const rest = /** @type {Json} */ (rests.get(of));
     if (type === "text") {
-      last.content = (last.content ?? "") + rest.text.slice(0, length);
+      segment.addText(rest.text.slice(0, length), length);
       rest.text = rest.text.slice(length);
-      if (last.blockOrder.at(-1)?.type === type) last.blockOrder.at(-1).length += length;
-      else last.blockOrder.push({ type, length });
     } else if (type === "tool-call") {
-      last.blockOrder.push({ type, id: rest.calls[0].id });
-      last.toolCalls ??= [];
-      last.toolCalls.push(rest.calls.shift());
+      segment.addCall(rest.calls.shift());
     } else if (rest.text || byId.get(of)?.encryptedValue) {
       // The block is reasoning. Reasoning with neither a text nor a signature is left out.
-      if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted)) {
-        last = empty();
-        segments.push(last);
+      if (segment.hasProviderCall) {
+        segment = new Segment();
+        segments.push(segment);
       }
-      last.blockOrder.push({ type, index: last.thoughts.length });
-      last.thoughts.push(byId.get(of));
+      segment.addReasoning(byId.get(of));
     }
   }
-  return segments.flatMap(({ thoughts, ...segment }, i) => [
-    ...thoughts,
-    { ...head, ...segment, id: i > 0 ? `${head.id}-segment-${i}` : head.id },
-  ]);
+  return segments.flatMap((segment, i) => segment.toMessages(head, i > 0 ? `${head.id}-segment-${i}` : head.id));
+}
+
+/** Collects one assistant message, with the reasoning messages before it. */
+class Segment {
+  /** @type {any[]} */
+  #reasoning = [];
+  /** @type {string | null} */
+  #content = null;
+  /** @type {Json[] | undefined} */
+  #toolCalls;
+  /**
+   * TanStack's own field for the order of the reasoning, texts and tool calls in one message.
+   * @type {Json[]}
+   */
+  #blockOrder = [];
+
+  get hasProviderCall() {
+    return this.#toolCalls?.some((call) => call.metadata?.providerExecuted);
+  }
+
+  /**
+   * @param {string} text
+   * @param {number | undefined} length as the layout has it
+   */
+  addText(text, length) {
+    this.#content = (this.#content ?? "") + text;
+    const last = this.#blockOrder.at(-1);
+    if (last?.type === "text") last.length += length;
+    else this.#blockOrder.push({ type: "text", length });
+  }
+
+  /** @param {Json} call */
+  addCall(call) {
+    this.#blockOrder.push({ type: "tool-call", id: call.id });
+    this.#toolCalls ??= [];
+    this.#toolCalls.push(call);
+  }
+
+  /** @param {Json | undefined} message */
+  addReasoning(message) {
+    this.#blockOrder.push({ type: "thinking", index: this.#reasoning.length });
+    this.#reasoning.push(message);
+  }
+
+  /**
+   * @param {Json} head has the other fields of the assistant message
+   * @param {string} id
+   * @returns {Json[]}
+   */
+  toMessages(head, id) {
+    const message = { ...head, content: this.#content, toolCalls: this.#toolCalls, blockOrder: this.#blockOrder, id };
+    return [...this.#reasoning, message];
+  }
 }

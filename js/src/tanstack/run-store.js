@@ -65,46 +65,6 @@ export function runStore(log) {
   const patch = async (runId, metadata) =>
     tenant.received(await log._nodes.json(runPath(tenant.inCluster(runId)), { method: "PATCH", json: { metadata } }));
 
-  /**
-   * @param {Record<string, string>} filter
-   * @returns {Promise<any[]>} TanStack's records, ordered by start
-   */
-  async function list(filter) {
-    const records = [];
-    const tenantFilter = tenant.prefix && { prefix: tenant.prefix };
-    const query = new URLSearchParams({
-      ...tenant.sent(filter),
-      ...tenantFilter,
-      order: "asc",
-      limit: "1000",
-      consistency: "linearizable",
-    });
-    for await (const run of rowsOf(log._nodes, "runs", query)) records.push(recordOf(tenant.received(run)));
-    return records.filter(Boolean).sort((a, b) => a.startedAt - b.startedAt);
-  }
-
-  const running = (/** @type {any[]} */ records) => records.filter(({ status }) => status === "running");
-
-  /**
-   * Ends a run that has a record but no writer of events. Otherwise the cluster would consider its host lost.
-   * @param {HeldRun} heldRun
-   * @param {any} record
-   */
-  async function end(heldRun, { status, error }) {
-    const { runId, threadId } = heldRun;
-    const last =
-      status === "failed"
-        ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
-        : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
-    try {
-      const events = heldRun.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }, last] : [last];
-      await heldRun.append(events.map(serializeEvent));
-    } catch {
-      await heldRun.release().catch(() => {});
-    }
-    dropHeldRun(heldRun);
-  }
-
   return {
     async createOrResume({ runId, threadId, status = "running", ...fields }) {
       const tanstack = toMetadata({ status, ...fields });
@@ -129,32 +89,85 @@ export function runStore(log) {
     async update(runId, fields) {
       const run = await log.run(runId);
       if (!run) return;
-      let changes = fields;
-      let ownRun;
-      // The update ends TanStack's run, while runlog's run is still open. Find out who holds the run.
-      if (fields.status && fields.status !== "running" && !run.ended) {
-        const heldRun = findHeldRun(tenant.inCluster(runId), run.lease?.holder);
-        // This process holds it. It is this store's run if this client renews its lease, or several clients share it.
-        if (heldRun && (heldRun.keeper === log._leases || heldRun.shared)) ownRun = heldRun;
-        if (!ownRun && run.lease?.state === "held") {
-          // Another host has taken the run over. This host must not end it, so it drops the fields about the end.
-          const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;
-          changes = others;
-        }
-      }
-      // If this process holds the run and nothing writes its events, the update must end it.
-      const ends = ownRun?.use === "idle" ? ownRun : undefined;
+      const { changes, runToEnd } = planUpdate(log, runId, run, fields);
       if (Object.keys(changes).length > 0)
-        await patch(runId, { tanstack: toMetadata(changes), ...(ends && { tanstackEnded: true }) });
-      if (ends) await end(ends, fields);
+        await patch(runId, { tanstack: toMetadata(changes), ...(runToEnd && { tanstackEnded: true }) });
+      if (runToEnd) await endIdleRun(runToEnd, fields);
       if (fields.cancelRequested) await log.cancel(runId);
     },
 
     get: async (runId) => recordOf(await log.run(runId)),
-    listByThread: (threadId) => list({ threadId }),
-    listByParentRun: (parentRunId) => list({ parentRunId }),
+    listByThread: (threadId) => listRecords(log, { threadId }),
+    listByParentRun: (parentRunId) => listRecords(log, { parentRunId }),
     listReclaimable: async ({ now, ttlMs }) =>
-      running(await list({ status: "running" })).filter(({ detachedSince }) => detachedSince <= now - ttlMs),
-    findActiveRun: async (threadId) => running(await list({ threadId, status: "running" })).at(-1) ?? null,
+      running(await listRecords(log, { status: "running" })).filter(
+        ({ detachedSince }) => detachedSince <= now - ttlMs,
+      ),
+    findActiveRun: async (threadId) => running(await listRecords(log, { threadId, status: "running" })).at(-1) ?? null,
   };
+}
+
+const running = (/** @type {any[]} */ records) => records.filter(({ status }) => status === "running");
+
+/**
+ * @param {Client} log
+ * @param {Record<string, string>} filter
+ * @returns {Promise<any[]>} TanStack's records, ordered by start
+ */
+async function listRecords(log, filter) {
+  const tenant = log._tenant;
+  const records = [];
+  const tenantFilter = tenant.prefix && { prefix: tenant.prefix };
+  const query = new URLSearchParams({
+    ...tenant.sent(filter),
+    ...tenantFilter,
+    order: "asc",
+    limit: "1000",
+    consistency: "linearizable",
+  });
+  for await (const run of rowsOf(log._nodes, "runs", query)) records.push(recordOf(tenant.received(run)));
+  return records.filter(Boolean).sort((a, b) => a.startedAt - b.startedAt);
+}
+
+/**
+ * Decides what an update of a record does. If it ends TanStack's run while runlog's run is still open, that depends on
+ * who holds the run.
+ * @param {Client} log
+ * @param {string} runId
+ * @param {RunInfo} run
+ * @param {any} fields
+ * @returns {{ changes: Record<string, unknown>, runToEnd?: HeldRun }} `runToEnd` is set if this process holds the run,
+ *   and nothing writes its events
+ */
+function planUpdate(log, runId, run, fields) {
+  const endsOpenRun = fields.status && fields.status !== "running" && !run.ended;
+  if (!endsOpenRun) return { changes: fields };
+  const heldRun = findHeldRun(log._tenant.inCluster(runId), run.lease?.holder);
+  // The run is this store's if this client renews its lease, or several clients share it.
+  if (heldRun && (heldRun.keeper === log._leases || heldRun.shared))
+    return { changes: fields, runToEnd: heldRun.use === "idle" ? heldRun : undefined };
+  if (run.lease?.state !== "held") return { changes: fields };
+  // Another host has taken the run over. This host must not end it, so it drops the fields about the end.
+  const { status: _status, finishedAt: _finishedAt, error: _error, ...changes } = fields;
+  return { changes };
+}
+
+/**
+ * Ends a run that has a record but no writer of events. Otherwise the cluster would consider its host lost.
+ * @param {HeldRun} heldRun
+ * @param {any} record
+ */
+async function endIdleRun(heldRun, { status, error }) {
+  const { runId, threadId } = heldRun;
+  const last =
+    status === "failed"
+      ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
+      : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
+  try {
+    const events = heldRun.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }, last] : [last];
+    await heldRun.append(events.map(serializeEvent));
+  } catch {
+    await heldRun.release().catch(() => {});
+  }
+  dropHeldRun(heldRun);
 }

@@ -95,17 +95,36 @@ function isSame(saved, logged, isRecent) {
   const hasSameId = saved.id === logged.id && logged.id !== loggedCall?.id;
 
   // The saved message is only text. Without the same id, equal texts count only within the last turn.
-  if (!savedCall) {
-    if (hasSameId) return typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content);
-    return isRecent && !loggedCall && saved.content === logged.content;
-  }
+  if (!savedCall) return hasSameId ? isStartOf(saved, logged) : isRecent && hasOnlySameText(saved, logged);
 
   // The saved message has tool calls, so compare the first call of each message.
   if (!isRecent && !hasSameId) return false;
-  if (loggedCall === undefined || asSent(savedCall.id) !== asSent(loggedCall.id)) return false;
-  if (savedCall.function?.name !== loggedCall.function.name) return false;
+  if (!hasSameIdAndTool(savedCall, loggedCall)) return false;
   return hasSameId || withoutSpaces(savedCall.function.arguments) === withoutSpaces(loggedCall.function.arguments);
 }
+
+/**
+ * @param {any} savedCall
+ * @param {any} loggedCall
+ */
+function hasSameIdAndTool(savedCall, loggedCall) {
+  if (loggedCall === undefined || asSent(savedCall.id) !== asSent(loggedCall.id)) return false;
+  return savedCall.function?.name === loggedCall.function.name;
+}
+
+/**
+ * Reports whether the text of a saved message is the beginning of the logged one. Other content is not compared.
+ * @param {any} saved
+ * @param {any} logged
+ */
+const isStartOf = (saved, logged) =>
+  typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content);
+
+/**
+ * @param {any} saved
+ * @param {any} logged
+ */
+const hasOnlySameText = (saved, logged) => !logged.toolCalls?.[0] && saved.content === logged.content;
 
 /** @param {string} args */
 const withoutSpaces = (args) => args?.replace(/\s/g, "");

@@ -18,20 +18,14 @@ export function callIdCorrector(takenIds, messages, suffix) {
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
   const taken = new Set([...takenIds, ...providerCalls.flatMap(({ id }) => [id, asSent(id)])]);
-  // The ids of the calls that this reply has started, and the number of its calls without an id.
   const started = new Set();
-  let unnamed = 0;
+  const nameCall = callNamer(suffix);
   return async (/** @type {any} */ chunk) => {
     // A chunk with the signature of a tool call has the call's id in `entityId`.
     const idField = chunk.subtype === "tool-call" ? "entityId" : "toolCallId";
     const sent = chunk[idField];
     const isStart = chunk.type === "TOOL_CALL_START";
-    if (!sent) {
-      // The chunk has no id. If it belongs to a tool call, it continues the call that was started last.
-      if (!/^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)) return chunk;
-      if (isStart) unnamed++;
-      return { ...chunk, toolCallId: `call-${suffix}-${unnamed}` };
-    }
+    if (!sent) return nameCall(chunk);
     const short = await shortIdOf(sent);
     const id = short ?? sent;
     if (isStart) started.add(id);
@@ -39,6 +33,20 @@ export function callIdCorrector(takenIds, messages, suffix) {
     const corrected = { ...chunk, [idField]: isReused ? `${id}-${suffix}` : id };
     if (short && isStart) corrected.metadata = { ...chunk.metadata, [originalIdField]: sent };
     return corrected;
+  };
+}
+
+/**
+ * Returns a function that gives an id to the chunks of tool calls that lack one. Such a chunk continues the call that
+ * was started last.
+ * @param {string} suffix
+ */
+function callNamer(suffix) {
+  let callCount = 0;
+  return (/** @type {any} */ chunk) => {
+    if (!/^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)) return chunk;
+    if (chunk.type === "TOOL_CALL_START") callCount++;
+    return { ...chunk, toolCallId: `call-${suffix}-${callCount}` };
   };
 }
 

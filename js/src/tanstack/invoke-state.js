@@ -1,0 +1,173 @@
+// The state of one `invoke`. TanStack's `chat` calls the model and its tools in a loop, and durable-model.js and
+// durable-tools.js make each of those calls a step. This file reads the chunks (AG-UI events) that `chat` yields, and
+// stores each with the right step. So the log has what the middleware of `chat` lets through, and nothing else.
+import { isApprovedBy, isRestricted, withNeeds } from "../conversation/interrupt-options.js";
+import { resultEvent } from "../events.js";
+import { errorOf } from "./adapter-stream.js";
+import { ModelCalls } from "./durable-model.js";
+import { ToolCalls } from "./durable-tools.js";
+import { interruptedCalls } from "./interrupted-call-ids.js";
+import { withPartsMark } from "./to-tanstack-messages.js";
+/** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
+/** @import { History, Json } from "../types.js" */
+
+/** Follows one call of `chat`, from its first chunk to the end of the run. */
+export class InvokeState {
+  #steps;
+  /** Whether an earlier host or a failed run has done a part of this loop. */
+  #hasEarlierWork;
+  #text = "";
+  /**
+   * The permission that an approver needs, if any.
+   * @type {"write" | undefined}
+   */
+  #approverNeeds;
+  /**
+   * The last RUN_FINISHED. Each call of the model has one.
+   * @type {any}
+   */
+  #lastFinish;
+  /**
+   * The RUN_ERROR, if any.
+   * @type {any}
+   */
+  #error;
+
+  /**
+   * @param {LoopSteps} steps
+   * @param {boolean} hasEarlierWork
+   * @param {Json} options
+   * @param {string[]} noRepeat
+   */
+  constructor(steps, hasEarlierWork, options, noRepeat) {
+    this.#steps = steps;
+    this.#hasEarlierWork = hasEarlierWork;
+    this.model = new ModelCalls(steps);
+    this.tools = new ToolCalls(steps, options, noRepeat);
+    /** The options of `chat` that use steps. */
+    this.options = { adapter: this.model.adapter(options.adapter), ...this.tools.options };
+  }
+
+  /**
+   * Sets who may approve calls. `chat` also takes approvals from messages, and a frontend can write those.
+   * @param {"write" | undefined} needs
+   * @param {History["interrupts"]} interrupts
+   * @param {string} runId
+   */
+  restrictApprovals(needs, interrupts, runId) {
+    this.#approverNeeds = needs;
+    this.tools.isApproved = (id, toolName) => {
+      const relevantInterrupts = interrupts.filter((entry) =>
+        interruptedCalls([entry]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
+      );
+      // Without a restriction, `chat` decides alone. With one, only a decision in this run's `resume` counts, because
+      // the cluster has checked who sent that.
+      if (!needs && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
+      return relevantInterrupts.some(
+        (entry) => isApprovedBy(entry, runId) && entry.interrupt.metadata?.toolName === toolName,
+      );
+    };
+  }
+
+  /**
+   * Stores and returns the results of calls that never run.
+   * @param {string[]} ids
+   */
+  async deny(ids) {
+    const results = ids.map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
+    for (const result of results)
+      await this.#steps.scope.step(`result:${result.toolCallId}`, (attempt) => attempt.emit(result));
+    return results;
+  }
+
+  /**
+   * Reads a chat to its end, and returns the text of the model.
+   * @param {() => AsyncIterable<any>} start
+   */
+  async follow(start) {
+    const { signal } = this.#steps;
+    signal.throwIfAborted();
+    try {
+      for await (const chunk of start()) await this.#handleChunk(chunk);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+    signal.throwIfAborted();
+    return this.#end();
+  }
+
+  /**
+   * Stores a chunk that `chat` has yielded: with the step of the current model call, as a step of its own if it is a
+   * tool result, or else as a plain event.
+   * @param {any} chunk
+   */
+  async #handleChunk(chunk) {
+    const { type, toolCallId } = chunk;
+    this.#trackOutcome(chunk);
+    if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
+    if (this.model.isReadingReply) {
+      this.#addToReply(chunk);
+    } else if (type === "TOOL_CALL_RESULT") {
+      const approverEdit = this.tools.edits.get(toolCallId) ?? [];
+      const events = [...approverEdit, resultOf(chunk)];
+      if (!this.tools.idsWithResult.has(toolCallId))
+        await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
+    } else if (!type.startsWith("TOOL_CALL_") && !this.#isReplaying) {
+      this.#steps.scope.stream(chunk);
+    }
+  }
+
+  /**
+   * Keeps what `#end` needs of a chunk.
+   * @param {any} chunk
+   */
+  #trackOutcome(chunk) {
+    if (chunk.type === "RUN_FINISHED") this.#lastFinish = chunk;
+    if (chunk.type === "RUN_ERROR") this.#error = chunk;
+    if (chunk.type === "TEXT_MESSAGE_CONTENT") this.#text += chunk.delta;
+  }
+
+  /**
+   * Stores a chunk with the step of the current model call.
+   * @param {any} chunk
+   */
+  #addToReply(chunk) {
+    const { type, toolCallId } = chunk;
+    if (type === "TOOL_CALL_START") this.tools.idsWithResult.delete(toolCallId); // some models use an id again
+    if (type === "TOOL_CALL_RESULT") this.tools.idsWithResult.add(toolCallId);
+    this.model.record(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
+  }
+
+  /** Whether the loop repeats what an earlier host has done. The log has the events of this part. */
+  get #isReplaying() {
+    return this.#hasEarlierWork && !this.model.hasRun && !this.tools.hasRun;
+  }
+
+  /** Records how the run ends, and returns the text of the model. */
+  #end() {
+    if (this.#error) throw errorOf(this.#error);
+    const { outcome, metadata } = this.#lastFinish ?? {};
+    // A note is added to the run's RUN_FINISHED. With an interrupt in it, the run ends as `waiting`.
+    for (const interrupt of outcome?.interrupts ?? [])
+      this.#steps.scope.note({
+        interrupt: interrupt.metadata?.kind === "approval" ? withNeeds(interrupt, this.#approverNeeds) : interrupt,
+      });
+    const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // drop the usage, which covers only the last model call
+    this.#steps.scope.note({
+      metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") },
+    });
+    return this.#text;
+  }
+}
+
+/**
+ * Converts TanStack's chunk with a tool result into the event that the log stores.
+ * @param {any} chunk
+ */
+function resultOf({ toolCallId, content, metadata }) {
+  const { state, toolResultOutcome } = metadata?.tanstack ?? {};
+  let outcome;
+  if (toolResultOutcome === "denied") outcome = { denied: true };
+  else if (state === "output-error") outcome = { failed: true };
+  return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));
+}

@@ -1,0 +1,148 @@
+// Writes the reply of one model call into the conversation, from the chunks (AG-UI events) that TanStack's `chat`
+// yields after its middleware. Texts and reasoning are streamed live. All other chunks wait until the step ends.
+//
+// The recorder writes through the step's `Attempt`. `say` streams text to readers at once, `endWith` sets the metadata
+// of a message's END event, and `emit` adds events that are stored with the step's record.
+import { callEvents } from "../events.js";
+import { longText } from "../records/text-deduplication.js";
+import { ReplyLayout } from "./reply-layout.js";
+/** @import { Attempt } from "../types.js" */
+
+export class ReplyRecorder {
+  #attempt;
+  /** The message that gets the tool calls. */
+  #parentMessageId;
+  /** @type {Map<string, Parameters<typeof callEvents>[0] & { args: string }>} */
+  #calls = new Map();
+  /**
+   * The chunks that are neither text nor tool calls.
+   * @type {any[]}
+   */
+  #otherChunks = [];
+  /** The order of reasoning, texts and tool calls, which the transcript does not keep. */
+  #layout = new ReplyLayout();
+  /**
+   * The metadata of the END of each message with text.
+   * @type {Map<string, object | undefined>}
+   */
+  #texts = new Map();
+
+  /** @param {Attempt} attempt */
+  constructor(attempt) {
+    this.#attempt = attempt;
+    this.#parentMessageId = attempt.id;
+  }
+
+  /** @param {any} chunk */
+  add(chunk) {
+    const { type, toolCallId } = chunk;
+    const call = this.#calls.get(toolCallId);
+    switch (type) {
+      case "TEXT_MESSAGE_START":
+      case "TEXT_MESSAGE_CONTENT":
+      case "TEXT_MESSAGE_END":
+        return this.#addText(chunk);
+      case "REASONING_MESSAGE_START":
+      case "REASONING_MESSAGE_CONTENT":
+      case "REASONING_MESSAGE_END":
+        return this.#addReasoning(chunk);
+      case "REASONING_ENCRYPTED_VALUE":
+        return this.#addSignature(chunk);
+      case "REASONING_START":
+      case "REASONING_END":
+        return; // stored at the end, these would come after the reasoning that they should enclose
+      case "TOOL_CALL_START":
+        if (!call) this.#startCall(chunk);
+        return;
+      case "TOOL_CALL_ARGS":
+        if (call) call.args += chunk.delta;
+        return;
+      case "TOOL_CALL_END":
+        if (call) call.args = chunk.metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
+        return;
+      default:
+        this.#otherChunks.push(chunk);
+    }
+  }
+
+  /** @param {any} chunk */
+  #addText(chunk) {
+    const { delta, metadata } = chunk;
+    const messageId = this.#uniqueId(chunk.messageId);
+    this.#parentMessageId = messageId;
+    this.#stream("TEXT", messageId, chunk);
+    if (isContent(chunk)) this.#layout.add({ type: "text", of: messageId, length: delta.length });
+    const hasText = delta || this.#texts.has(messageId);
+    if (hasText) this.#texts.set(messageId, endsMessage(chunk) ? metadata : undefined);
+  }
+
+  /** @param {any} chunk */
+  #addReasoning(chunk) {
+    const messageId = this.#uniqueId(chunk.messageId);
+    this.#stream("REASONING", messageId, chunk);
+    this.#layout.add({ type: "thinking", of: messageId });
+  }
+
+  /**
+   * @param {"TEXT" | "REASONING"} kind
+   * @param {string} messageId
+   * @param {any} chunk
+   */
+  #stream(kind, messageId, chunk) {
+    const { delta, metadata } = chunk;
+    this.#attempt.say(kind, messageId, isContent(chunk) ? delta : "", metadata);
+    if (endsMessage(chunk) && metadata) this.#attempt.endWith(messageId, metadata);
+  }
+
+  /** @param {any} chunk */
+  #startCall(chunk) {
+    const { toolCallId, toolCallName, metadata } = chunk;
+    const parentMessageId = chunk.parentMessageId ? this.#uniqueId(chunk.parentMessageId) : this.#parentMessageId;
+    this.#layout.add({ type: "tool-call", of: parentMessageId });
+    this.#calls.set(toolCallId, { parentMessageId, toolCallId, toolCallName, args: "", metadata });
+  }
+
+  /**
+   * Keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event.
+   * @param {any} chunk
+   */
+  #addSignature(chunk) {
+    const { type, subtype, encryptedValue } = chunk;
+    const entityId = subtype === "message" ? this.#uniqueId(chunk.entityId) : chunk.entityId;
+    this.#otherChunks = this.#otherChunks.filter((other) => other.type !== type || other.entityId !== entityId);
+    // A long signature that the metadata of its tool call has already is not stored again.
+    const isInCall =
+      encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
+    if (!isInCall) this.#otherChunks.push({ ...chunk, entityId });
+  }
+
+  /**
+   * Emits the tool calls and the other chunks, and stores the layout.
+   * @param {any} [finished] the last chunk of the adapter
+   */
+  end(finished) {
+    const layout = this.#layout.metadata(finished?.metadata?.tanstack);
+    // The first text carries the layout. Without a text, the first call does.
+    const [firstText] = this.#texts;
+    const [firstCall] = this.#calls.values();
+    if (layout && firstText) {
+      const [messageId, metadata] = firstText;
+      this.#attempt.endWith(messageId, { ...metadata, ...layout });
+    } else if (layout && firstCall) {
+      firstCall.metadata = { ...firstCall.metadata, ...layout };
+    }
+    this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#otherChunks);
+  }
+
+  /**
+   * Makes a message id unique, by appending the id of the attempt. TanStack reads the beginning of some ids, so that
+   * part stays.
+   * @param {string} id
+   */
+  #uniqueId(id) {
+    return `${id}-${this.#attempt.id}`;
+  }
+}
+
+const isContent = (/** @type {{ type: string }} */ { type }) => type.endsWith("_CONTENT");
+const endsMessage = (/** @type {{ type: string }} */ { type }) => type.endsWith("_END");

@@ -1,0 +1,94 @@
+// A run that resumes interrupts has a decision for each of them, and `chat` gets those as its option `resume`. But the
+// thread can have moved on: a call has its result already, or the user has sent a new message or replaced the turn.
+// This file reads the history to find out which decisions still apply, and which approved calls may run.
+import { callIn } from "../cluster/interrupt-call-lookup.js";
+import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupt-options.js";
+import { checkGivenCall, idInChatOf } from "./approved-call-handover.js";
+/** @import { History, Json, Steps } from "../types.js" */
+
+/**
+ * @typedef {Object} Resume what `chat` gets to resume interrupts
+ * @property {any[] | undefined} decisions those that still apply
+ * @property {string | undefined} parentRunId by default, the run that has raised the first resumed interrupt
+ */
+
+/**
+ * Returns what `chat` gets to resume interrupts, or undefined if the run has nothing to do.
+ * @param {Json} requested the run's input, overridden by the program's options
+ * @param {Object} context
+ * @param {History} context.history
+ * @param {History["interrupts"]} context.passedOver see `passedOverInterrupts`
+ * @param {string} context.runId
+ * @param {boolean} context.usesHistory false if the program passes its own `messages`
+ * @returns {Resume | undefined}
+ */
+export function planResume({ resume, parentRunId }, { history, passedOver, runId, usesHistory }) {
+  const stillApplies = (/** @type {any} */ decision) => {
+    if (isSettled(history, decision.interruptId)) return false;
+    if (passedOver.some(({ interruptId }) => interruptId === decision.interruptId)) return false;
+    // The history lacks the call of a replaced turn, so a denial or a cancel for it is dropped.
+    return !usesHistory || !closesOtherBranch(history.interrupts, decision);
+  };
+  const decisions = resume?.filter(stillApplies);
+  // If the run only closes older interrupts, `chat` would raise the newest interrupt again, and so replace the one that
+  // an approver sees.
+  if (usesHistory && decisions?.length === 0 && onlyClosesOlder(history, runId, resume)) return undefined;
+  const firstResumed = history.interrupts.find(({ interruptId }) => interruptId === decisions?.[0]?.interruptId);
+  return { decisions, parentRunId: parentRunId ?? firstResumed?.runId };
+}
+
+/**
+ * Returns the interrupts that the user has passed over by sending a new message: they are cancelled, and their tool
+ * calls have no result. `invoke` denies these calls itself. `chat` would not learn of them in a queued run, and
+ * otherwise it would put their results after the new message.
+ * @param {History} history
+ * @returns {History["interrupts"]}
+ */
+export function passedOverInterrupts({ messages, interrupts }) {
+  const before = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
+  const open = new Set(before.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
+  for (const { toolCallId } of messages) open.delete(toolCallId);
+  const passed = [];
+  for (const entry of interrupts) {
+    if (entry.status !== "cancelled" || !open.has(entry.interrupt.toolCallId)) continue;
+    open.delete(entry.interrupt.toolCallId); // each call counts once
+    passed.push(entry);
+  }
+  return passed;
+}
+
+/**
+ * Returns the calls that the run has approved. It throws if one of them cannot run.
+ * @param {Steps} steps
+ * @param {History} history
+ * @param {string} runId
+ * @param {Json} options of `chat`. Its messages can have a call that the history has lost
+ */
+export async function approvedCallsOf(steps, history, runId, { messages }) {
+  const calls = await steps.approved.find(
+    history,
+    { runId, resume: await steps.decisions() },
+    { isRequest: ({ metadata }) => metadata?.kind === "approval" },
+  );
+  for (const call of calls) {
+    // `isClosed`: the history lacks the call, or has a denial as its result. It can then run only if the program passes
+    // its own messages, and the history has no result for it.
+    if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
+    // The program's messages must not change the call. That no longer matters if this run has executed it already.
+    if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
+  }
+  return calls;
+}
+
+/**
+ * Reports whether the call of an approval has its result. An earlier run has then acted on an earlier decision.
+ * @param {History} history
+ * @param {string} id of the interrupt
+ */
+function isSettled({ messages, interrupts }, id) {
+  const { toolCallId, metadata } = interrupts.find(({ interruptId }) => interruptId === id)?.interrupt ?? {};
+  // The result of a tool that runs in the browser (`client_tool`) does not settle its interrupt.
+  if (toolCallId === undefined || metadata?.kind === "client_tool") return false;
+  const call = callIn(messages, toolCallId);
+  return call !== undefined && messages.some((message) => message.toolCallId === call.id);
+}
