@@ -12,8 +12,7 @@ import { Trial } from "./trial.js";
 /**
  * @typedef {{ trial: Trial, report: import("./trial-report.js").Report }} Outcome
  * @typedef {(diesAt?: (point: Point) => boolean) => Promise<Outcome>} Run runs one trial to its end. Its first host
- *   dies
- *   at the point for which `diesAt` returns true
+ *   dies at the point for which `diesAt` returns true
  */
 
 const optionNames = [
@@ -80,47 +79,66 @@ export async function crashTest(create, options = {}) {
  */
 async function tryPoints(run, concurrency, status) {
   const first = await run();
-  const { last } = first.report;
-  if (status !== undefined && last.status !== status) {
-    const why = last.status === "waiting" ? "It ends with an interrupt. Pass answer." : (last.error ?? "");
-    throw new Error(
-      `Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd(),
-    );
-  }
+  checkStatus(first.report, status);
   const second = await run();
-  if (first.trial.points.length === 0)
-    throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", {
-      // `seen` has the input and the exception of each run, the first run first.
-      cause: [...first.trial.seen.values()][0]?.error,
-    });
+  checkUsesSteps(first.trial);
   const nondeterminism = differenceOf(second.report, first.report, "in the first run", () => false);
-  if (nondeterminism) throw new Error(`Two runs without a crash differ.\n${nondeterminism.text}\n${scriptAdvice}`);
-  const failed = first.report.runs.find((one) => one.status === "failed" && (one !== last || status !== "failed"));
-  if (failed)
-    console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
+  if (nondeterminism) throw nondeterminismError(nondeterminism);
+  warnOfFailedRun(first.report, status);
 
   // The idempotency keys of an effect are compared only if both trials without a crash have the same ones.
   const hasFixedKeys = (/** @type {string} */ name) =>
     isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
-  const newPointNamer = pointNamerOf(first.trial.points, second.trial.points);
+  const newPointNamer = pointNamerOf(first.trial.hosts.points, second.trial.hosts.points);
   let points = 0;
-  await forEachConcurrently(first.trial.points.map(newPointNamer()), concurrency, async (wanted) => {
+  await forEachConcurrently(first.trial.hosts.points.map(newPointNamer()), concurrency, async (wanted) => {
     const identify = newPointNamer();
     const { trial, report } = await run((point) => identify(point) === wanted);
-    const difference = differenceOf(
-      report,
-      first.report,
-      trial.crash ? "without a crash" : "in the first run",
-      hasFixedKeys,
-    );
-    if (difference && !trial.crash)
-      throw new Error(`Two runs without a crash differ.\n${difference.text}\n${scriptAdvice}`);
+    const { crash } = trial.hosts;
+    const difference = differenceOf(report, first.report, crash ? "without a crash" : "in the first run", hasFixedKeys);
+    if (difference && !crash) throw nondeterminismError(difference);
     if (difference)
       throw new Error(`The run differs${afterCrash(trial)}.\n${difference.text}\n${difference.advice ?? rulesAdvice}`);
-    if (trial.crash) points++;
+    if (crash) points++;
   });
   return { points };
 }
+
+/**
+ * Throws unless a trial without a crash ends with the expected status.
+ * @param {Outcome["report"]} report
+ * @param {string | undefined} status
+ */
+function checkStatus({ last }, status) {
+  if (status === undefined || last.status === status) return;
+  const why = last.status === "waiting" ? "It ends with an interrupt. Pass answer." : (last.error ?? "");
+  throw new Error(
+    `Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd(),
+  );
+}
+
+/** @param {Trial} trial */
+function checkUsesSteps({ hosts, seen }) {
+  if (hosts.points.length > 0) return;
+  const [firstRun] = seen.values();
+  throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", {
+    cause: firstRun?.error,
+  });
+}
+
+/**
+ * Warns if a run fails without a crash, unless the test expects that.
+ * @param {Outcome["report"]} report
+ * @param {string | undefined} status
+ */
+function warnOfFailedRun({ runs, last }, status) {
+  const failed = runs.find((run) => run.status === "failed" && (run !== last || status !== "failed"));
+  if (failed)
+    console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
+}
+
+/** @param {{ text: string }} difference */
+const nondeterminismError = ({ text }) => new Error(`Two runs without a crash differ.\n${text}\n${scriptAdvice}`);
 
 /**
  * Returns a factory of functions that name the points of one trial, by their kind, their step and a counter. A point
@@ -170,7 +188,8 @@ async function forEachConcurrently(items, concurrency, work) {
  * Describes where the host of a trial has died, for an error message.
  * @param {Trial} trial
  */
-function afterCrash({ crash }) {
+function afterCrash(trial) {
+  const { crash } = trial.hosts;
   if (!crash) return "";
   const { kind, step, agent, line = "" } = crash;
   const where = {

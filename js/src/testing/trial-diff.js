@@ -5,12 +5,11 @@
 //
 // In all functions, `got` is from the trial under test, and `wanted` is from the trial that `baseline` names.
 import { isDeepStrictEqual } from "node:util";
+import { cut, firstChange, printed, without } from "./value-diff.js";
 /** @import { Report, RunReport } from "./trial-report.js" */
 
 /** @typedef {{ text: string, advice?: string }} Difference */
-
-/** A longer value is cut in a message. */
-const maxChars = 300;
+/** @typedef {RunReport["steps"][number]} StepCall */
 
 /**
  * Returns the first difference between two trials, if any.
@@ -48,25 +47,41 @@ export function differenceOf(got, wanted, baseline, hasFixedKeys) {
  */
 function divergenceOf(got, wanted, baseline) {
   const isOrdered = !got.hasParallelSteps && !wanted.hasParallelSteps;
-  const lacks = (/** @type {RunReport} */ { steps }, /** @type {string} */ name) =>
-    !steps.some(({ step }) => step === name);
-  const left = [...wanted.steps];
+  const unmatched = [...wanted.steps];
   // A step's result may be a time or an id. So a different result is reported only if all calls are the same.
   let resultDifference;
-  for (const { step, line, value } of got.steps) {
-    const at = left.findIndex((other) => other.step === step);
+  for (const call of got.steps) {
+    const at = unmatched.findIndex(({ step }) => step === call.step);
     if (at < 0 || (at > 0 && isOrdered)) {
-      const other = isOrdered ? left[0] : left.find((other) => lacks(got, other.step));
-      return `The agent calls the step ${step}${line}, but ${other ? `the step ${other.step}${other.line}` : "not"} ${baseline}.`;
+      const isSkipped = (/** @type {StepCall} */ expected) => !got.steps.some(({ step }) => step === expected.step);
+      return unexpectedCall(call, isOrdered ? unmatched[0] : unmatched.find(isSkipped), baseline);
     }
-    const [other] = left.splice(at, 1);
-    // The steps of an adapter have no line, and their results contain times.
-    if (line && value !== other.value)
-      resultDifference ??= `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(other.value ?? "nothing")} ${baseline}.`;
+    const [expected] = unmatched.splice(at, 1);
+    resultDifference ??= differenceInStepResult(call, expected, baseline);
   }
-  return left.length > 0
-    ? `The agent does not call the step ${left[0].step}${left[0].line}, but it does ${baseline}.`
-    : resultDifference;
+  if (unmatched.length === 0) return resultDifference;
+  return `The agent does not call the step ${unmatched[0].step}${unmatched[0].line}, but it does ${baseline}.`;
+}
+
+/**
+ * @param {StepCall} got
+ * @param {StepCall | undefined} wanted the step that the agent should have called instead, if any
+ * @param {string} baseline
+ */
+function unexpectedCall({ step, line }, wanted, baseline) {
+  const instead = wanted ? `the step ${wanted.step}${wanted.line}` : "not";
+  return `The agent calls the step ${step}${line}, but ${instead} ${baseline}.`;
+}
+
+/**
+ * @param {StepCall} got
+ * @param {StepCall} wanted
+ * @param {string} baseline
+ */
+function differenceInStepResult({ step, line, value }, wanted, baseline) {
+  // The steps of an adapter have no line, and their results contain times.
+  if (!line || value === wanted.value) return undefined;
+  return `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(wanted.value ?? "nothing")} ${baseline}.`;
 }
 
 /**
@@ -96,15 +111,29 @@ function differenceInRuns(got, wanted, baseline) {
  * @param {RunReport} got
  * @param {RunReport} wanted
  * @param {string} baseline
+ * @returns {string | undefined}
  */
 function differenceInRun(got, wanted, baseline) {
+  return (
+    differenceInOutcome(got, wanted, baseline) ??
+    differenceInTranscript(got, wanted, baseline) ??
+    differenceInInterrupts(got, wanted, baseline)
+  );
+}
+
+/** @type {typeof differenceInRun} */
+function differenceInOutcome(got, wanted, baseline) {
   const statusOf = (/** @type {RunReport} */ { status, error }) => (error ? `${status} (${cut(error)})` : status);
   if (got.status !== wanted.status || got.code !== wanted.code)
     return `The status is ${statusOf(got)}, but ${statusOf(wanted)} ${baseline}.`;
-  const [path, value, other] = firstChange(got.result, wanted.result) ?? [];
-  if (path !== undefined)
-    return `The result${path && ` at ${path}`} is ${printed(value)}, but ${printed(other)} ${baseline}.`;
+  const change = firstChange(got.result, wanted.result);
+  if (!change) return undefined;
+  const { path } = change;
+  return `The result${path && ` at ${path}`} is ${printed(change.got)}, but ${printed(change.wanted)} ${baseline}.`;
+}
 
+/** @type {typeof differenceInRun} */
+function differenceInTranscript(got, wanted, baseline) {
   const lacking = without(wanted.transcript, got.transcript);
   const additional = without(got.transcript, wanted.transcript);
   const changed = (/** @type {number} */ at, /** @type {unknown} */ message) =>
@@ -114,7 +143,11 @@ function differenceInRun(got, wanted, baseline) {
   if (additional.length > 0) return `The transcript has the additional message ${printed(additional[0])}.`;
   const moved = got.transcript.findIndex((message, at) => !isDeepStrictEqual(message, wanted.transcript[at]));
   if (moved >= 0 && !got.hasParallelSteps && !wanted.hasParallelSteps) return changed(moved, wanted.transcript[moved]);
+  return undefined;
+}
 
+/** @type {typeof differenceInRun} */
+function differenceInInterrupts(got, wanted, baseline) {
   const hasSameInterrupts =
     got.interrupts.length === wanted.interrupts.length && without(got.interrupts, wanted.interrupts).length === 0;
   if (hasSameInterrupts) return undefined;
@@ -150,44 +183,3 @@ function countDifference(name, got, wanted, baseline, line = got.effects.lineOf(
     .map((count) => `${count} time${count === 1 ? "" : "s"}`);
   return `The effect "${name}"${line} happens ${times}, but ${others} ${baseline}.`;
 }
-
-/**
- * Returns the path of the first field in which two JSON values differ, and both its values.
- * @param {any} got
- * @param {any} wanted
- * @returns {[string, unknown, unknown] | undefined}
- */
-function firstChange(got, wanted, path = "") {
-  if (isDeepStrictEqual(got, wanted)) return undefined;
-  const areAlike =
-    [got, wanted].every((value) => typeof value === "object" && value !== null) &&
-    Array.isArray(got) === Array.isArray(wanted);
-  if (!areAlike) return [path, got, wanted];
-  const name = Object.keys({ ...wanted, ...got }).find((name) => !isDeepStrictEqual(got[name], wanted[name]));
-  if (name === undefined) return [path, got, wanted];
-  return firstChange(got[name], wanted[name], path + (Array.isArray(got) ? `[${name}]` : `.${name}`));
-}
-
-/**
- * Returns `values` without `others`. Each of the others removes only one equal value.
- * @template T
- * @param {T[]} values
- * @param {T[]} others
- */
-function without(values, others) {
-  const left = [...others];
-  return values.filter((value) => {
-    const at = left.findIndex((other) => isDeepStrictEqual(value, other));
-    if (at >= 0) left.splice(at, 1);
-    return at < 0;
-  });
-}
-
-/**
- * Keeps both ends of a text, because texts often differ at their end.
- * @param {string} text
- */
-const cut = (text) => (text.length > maxChars ? `${text.slice(0, maxChars / 2)}…${text.slice(-maxChars / 2)}` : text);
-
-/** @param {unknown} value */
-const printed = (value) => cut(JSON.stringify(value) ?? "undefined");

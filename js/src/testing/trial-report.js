@@ -25,6 +25,14 @@ import { textOf } from "../steps/errors.js";
  * @property {boolean} interrupted whether the crash has interrupted a step with `repeat: false`
  */
 
+/**
+ * @typedef {Object} StoredRun what one run has left
+ * @property {RunInfo} run
+ * @property {Json[]} messages its transcript
+ * @property {Json[]} interrupts
+ * @property {unknown} result of its agent
+ */
+
 /** A shorter id is not masked. It was chosen by a script, and could be a part of any text. */
 const shortestId = 8;
 
@@ -34,70 +42,15 @@ const shortestId = 8;
  * @returns {Promise<Report>}
  */
 export async function reportOf(trial, runs) {
-  const { log, hosts, seen, effects } = trial;
-  const read = await Promise.all(
-    runs.map(async (listed) => {
-      // The list of runs lacks their errors, so read a failed run again.
-      const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed;
-      /** @type {{ messages: Json[] }} */
-      const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
-      const interrupts =
-        run.status === "waiting"
-          ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId)
-          : [];
-      return {
-        run,
-        messages,
-        interrupts,
-        result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined,
-      };
-    }),
-  );
-  const calls = new Map(
-    read
-      .flatMap(({ messages }) => messages.flatMap(({ toolCalls }) => toolCalls ?? []))
-      .map((call) => [call.id, call.function]),
-  );
-  const withoutIds = masking([
-    ...calls.keys(),
-    ...read.flatMap(({ run, messages, interrupts }) => [
-      run.runId,
-      run.threadId,
-      ...messages.map(({ id }) => id),
-      ...interrupts.map(({ interruptId }) => interruptId),
-    ]),
-    ...hosts.flatMap(({ probes }) => [...probes.values()].flatMap(({ keys }) => keys)),
-  ]);
-  const reports = read.map(({ run, messages, interrupts, result }) => {
-    const { runId, status, error } = run;
-    // How far a stopped run came depends on timing, so its transcript is not compared.
-    const wasStopped = status === "cancelled" || error?.code === "run_timeout";
-    const thrown = seen.get(runId)?.error;
-    return withoutIds({
-      who: nameOf(trial, run, runs),
-      status,
-      code: error?.code,
-      error: error && (thrown === undefined ? error.message : textOf(thrown)),
-      result,
-      transcript: wasStopped ? [] : messages.map((message) => visiblePart(message, calls)),
-      interrupts: interrupts.map(({ interrupt: { reason, message, toolCallId } }) => ({
-        reason,
-        message,
-        call: calls.get(toolCallId),
-      })),
-      hasParallelSteps: hosts.some(({ probes }) => probes.get(runId)?.sawParallelSteps),
-      steps:
-        hosts
-          .findLast(({ probes }) => probes.has(runId))
-          ?.probes.get(runId)
-          ?.called.map((called) => ({ ...called, line: String(called.line) })) ?? [],
-    });
-  });
+  const { all: hosts, effects } = trial.hosts;
+  const storedRuns = await Promise.all(runs.map((run) => readRun(trial, run)));
+  const toolCalls = storedRuns.flatMap(({ messages }) => messages.flatMap(({ toolCalls }) => toolCalls ?? []));
+  const calls = new Map(toolCalls.map((call) => [call.id, call.function]));
+  const stepKeys = hosts.flatMap(({ probes }) => [...probes.values()].flatMap(({ keys }) => keys));
+  const withoutIds = masking([...calls.keys(), ...storedRuns.flatMap(idsIn), ...stepKeys]);
+  const reports = storedRuns.map((stored) => withoutIds(runReportOf(stored, trial, runs, calls)));
   const last = reports[runs.findLastIndex(({ threadId }) => threadId === trial.threadId)];
-  const sortKeyOf = (/** @type {RunReport} */ { who, status, result, transcript }) =>
-    JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
-  // The first run comes first. Children can start in any order, so the others are sorted by their content.
-  reports.sort((a, b) => Number(a.who !== "") - Number(b.who !== "") || (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));
+  reports.sort(compareRuns);
   return {
     runs: reports,
     last,
@@ -105,6 +58,78 @@ export async function reportOf(trial, runs) {
     withoutIds,
     interrupted: hosts.some(({ interrupted }) => interrupted.length > 0),
   };
+}
+
+/**
+ * @param {Trial} trial
+ * @param {RunInfo} listed
+ * @returns {Promise<StoredRun>}
+ */
+async function readRun({ log, seen }, listed) {
+  // The list of runs lacks their errors, so read a failed run again.
+  const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed;
+  /** @type {{ messages: Json[] }} */
+  const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
+  const interrupts =
+    run.status === "waiting"
+      ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId)
+      : [];
+  return {
+    run,
+    messages,
+    interrupts,
+    result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined,
+  };
+}
+
+/** @param {StoredRun} stored */
+const idsIn = ({ run, messages, interrupts }) => [
+  run.runId,
+  run.threadId,
+  ...messages.map(({ id }) => id),
+  ...interrupts.map(({ interruptId }) => interruptId),
+];
+
+/**
+ * @param {StoredRun} stored
+ * @param {Trial} trial
+ * @param {RunInfo[]} runs all runs of the trial
+ * @param {Map<string, unknown>} calls the name and the arguments of each tool call, by its id
+ * @returns {RunReport}
+ */
+function runReportOf({ run, messages, interrupts, result }, trial, runs, calls) {
+  const { runId, status, error } = run;
+  // How far a stopped run came depends on timing, so its transcript is not compared.
+  const wasStopped = status === "cancelled" || error?.code === "run_timeout";
+  const thrown = trial.seen.get(runId)?.error;
+  // Each host that has executed the run has a probe, which has watched its steps.
+  const probes = trial.hosts.all.flatMap((host) => host.probes.get(runId) ?? []);
+  return {
+    who: nameOf(trial, run, runs),
+    status,
+    code: error?.code,
+    error: error && (thrown === undefined ? error.message : textOf(thrown)),
+    result,
+    transcript: wasStopped ? [] : messages.map((message) => visiblePart(message, calls)),
+    interrupts: interrupts.map(({ interrupt: { reason, message, toolCallId } }) => ({
+      reason,
+      message,
+      call: calls.get(toolCallId),
+    })),
+    hasParallelSteps: probes.some((probe) => probe.sawParallelSteps),
+    steps: probes.at(-1)?.called.map((called) => ({ ...called, line: String(called.line) })) ?? [],
+  };
+}
+
+/**
+ * Puts the first run first. Children can start in any order, so the others are sorted by their content.
+ * @param {RunReport} a
+ * @param {RunReport} b
+ */
+function compareRuns(a, b) {
+  const sortKeyOf = (/** @type {RunReport} */ { who, status, result, transcript }) =>
+    JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
+  return Number(a.who !== "") - Number(b.who !== "") || (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1);
 }
 
 /**

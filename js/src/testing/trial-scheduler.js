@@ -99,17 +99,13 @@ export class TrialScheduler {
     const before = changes();
     const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
     const idleStates = states.flatMap((idle) => idle ?? []);
-    // Skip far enough to wake all trials, but not beyond the first time of a trial that waits for several (`hasRace`).
-    const lastDueAt = Math.max(...idleStates.map(({ dueAt }) => dueAt));
-    const racesDueAt = idleStates.filter(({ hasRace }) => hasRace).map(({ dueAt }) => dueAt);
-    const dueAt = Math.min(lastDueAt, ...racesDueAt);
     const skips =
       this.#startingOrStopping === 0 &&
       idleStates.length === trials.length &&
       trials.length === this.#running.size &&
       trials.every(([trial]) => trial.isStillIdle);
     if (skips) {
-      this.#skip = this.#skipTo(dueAt);
+      this.#skip = this.#skipTo(skipTargetOf(idleStates));
       await this.#skip;
     } else {
       await pause(this.#pollMs);
@@ -119,10 +115,19 @@ export class TrialScheduler {
     // Charge the round to the timeout of each trial, except one that was only idle while it waited for the others.
     for (const [at, [trial, running]] of trials.entries()) {
       if (skips || states[at] === undefined) running.leftMs -= performance.now() - began;
-      if (running.leftMs > 0 || !this.#running.has(trial)) continue;
-      const steps = trial.openSteps.length > 0 ? `in the step ${trial.openSteps.join(", ")}` : "outside steps";
-      this.#end(trial, { obstacle: `It still works after ${this.#timeoutMs / 1000} s, ${steps}.` });
+      this.#endIfTimedOut(trial, running);
     }
+  }
+
+  /**
+   * @param {Trial} trial
+   * @param {Running} running
+   */
+  #endIfTimedOut(trial, { leftMs }) {
+    if (leftMs > 0 || !this.#running.has(trial)) return;
+    const { openSteps } = trial.hosts;
+    const where = openSteps.length > 0 ? `in the step ${openSteps.join(", ")}` : "outside steps";
+    this.#end(trial, { obstacle: `It still works after ${this.#timeoutMs / 1000} s, ${where}.` });
   }
 
   /**
@@ -153,4 +158,15 @@ export class TrialScheduler {
     this.#running.get(trial)?.resolve(ending);
     this.#running.delete(trial);
   }
+}
+
+/**
+ * Returns the time to skip to: far enough to wake all trials, but not beyond the first time of a trial that waits for
+ * several.
+ * @param {import("./trial.js").IdleState[]} idleStates
+ */
+function skipTargetOf(idleStates) {
+  const lastDueAt = Math.max(...idleStates.map(({ dueAt }) => dueAt));
+  const racesDueAt = idleStates.filter(({ hasRace }) => hasRace).map(({ dueAt }) => dueAt);
+  return Math.min(lastDueAt, ...racesDueAt);
 }
