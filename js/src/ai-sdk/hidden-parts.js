@@ -29,18 +29,27 @@ export function errorChunk({ message, code }) {
 export function createFilter({ sendReasoning, sendSources, onError, redactToolErrors }) {
   const showsReasoning = flagOf("sendReasoning", sendReasoning ?? true);
   const showsSources = flagOf("sendSources", sendSources ?? true);
-  const redacts = flagOf("redactToolErrors", redactToolErrors ?? Boolean(onError));
+  const redactsToolErrors = flagOf("redactToolErrors", redactToolErrors ?? Boolean(onError));
+  const isHidden = (/** @type {string} */ type) =>
+    (!showsReasoning && type.startsWith("reasoning")) || (!showsSources && type.startsWith("source-"));
   return (piece) => {
     const { type, errorText } = piece;
-    if (!showsReasoning && type.startsWith("reasoning")) return [];
-    if (!showsSources && type.startsWith("source-")) return [];
-    const shown = showsReasoning ? piece : withoutLooseIds(piece);
-    const replacesError = type === "error" ? onError : redacts;
-    if (errorText === undefined || !replacesError) return [shown];
-    const code = codes.get(piece);
-    const error = Object.assign(new Error(errorText), code !== undefined && { code });
-    return [{ ...shown, errorText: onError?.(error) ?? "An error occurred." }];
+    if (isHidden(type)) return [];
+    const visible = showsReasoning ? piece : withoutLooseIds(piece);
+    const replacesError = type === "error" ? onError : redactsToolErrors;
+    if (errorText === undefined || !replacesError) return [visible];
+    const error = errorOf(piece);
+    return [{ ...visible, errorText: onError?.(error) ?? "An error occurred." }];
   };
+}
+
+/**
+ * Returns the error that `onError` gets for a chunk or a part.
+ * @param {any} piece
+ */
+function errorOf(piece) {
+  const code = codes.get(piece);
+  return Object.assign(new Error(piece.errorText), code !== undefined && { code });
 }
 
 /**

@@ -1,10 +1,6 @@
 // `answerOf` returns a reply as an app saves it in its own table. Several runs can write one reply, for example before
 // and after an approval. Each of them gives it a higher `version`, so that the table can keep the newest save.
 //
-// The result is a "row": `{ message, questionId, version, startedAt }`. `questionId` is the id of the user message.
-// `version` is the number of runs that have written the reply. If the reply was copied back from the table, the
-// `rowVersion` in its metadata is added, which stands for the purged runs.
-//
 // If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
 // forgotten the thread, `version` begins at 1 again, so the table can drop that save.
 import { readBranch, readThread } from "../cluster/history.js";
@@ -15,6 +11,23 @@ import { createFilter } from "./hidden-parts.js";
 import { markOf } from "./event-metadata.js";
 import { sourcedMessages, toUIMessages } from "./to-ui-messages.js";
 /** @import { Client, Thread } from "../types.js" */
+
+/**
+ * @typedef {Object} Row one version of a reply
+ * @property {any} message the UI message
+ * @property {string | undefined} questionId the id of the user message before it
+ * @property {number} version the number of runs that have written the reply. If the reply was copied back from the
+ *   table, the count continues from the `rowVersion` in its metadata, which stands for the purged runs
+ * @property {number | undefined} startedAt of the reply's first run
+ */
+
+/**
+ * @typedef {Object} ReplyAtRunEnd a reply as it was at the end of a run, with the conversation before it
+ * @property {Row} row
+ * @property {any[]} turns the UI messages of the last two turns
+ * @property {ReturnType<typeof sourcedMessages>} sources the AG-UI messages of each of them
+ * @property {string | undefined} runBefore the run before the reply's first
+ */
 
 /** @type {(log: Client, runId: string) => ReturnType<Client["run"]>} */
 const runOf = (log, runId) => log.run(runId).catch(fallback(null, "run_deleted"));
@@ -50,15 +63,14 @@ export async function answerOf(log, runId, options) {
 }
 
 /**
- * Returns the reply as it was at the end of a run (`row`). For `updatedPreviousReply`, it also returns the UI messages
- * of the last two turns (`turns`), their AG-UI messages (`sources`), and the run before the reply's first
- * (`runBefore`).
+ * Returns the reply as it was at the end of a run.
  *
  * For example, r1 wrote the previous reply. r2 began this reply and ended with an approval request, and r3 continued
  * it. For r3, the loop goes back to r2 (`first`). So `version` is 2, `startedAt` is that of r2, and `runBefore` is r1.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
+ * @returns {Promise<ReplyAtRunEnd | undefined>}
  */
 async function replyAfterRun(log, thread, runId) {
   const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
@@ -79,13 +91,19 @@ async function replyAfterRun(log, thread, runId) {
   const runsOfReply = runIds.length - first;
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = turns.findLast(({ role }) => role === "user")?.id;
-  // If the reply was copied back from the table, its version continues from that of the row.
-  const copied = turns
-    .slice(-2)
-    .flatMap((turn) => sources.get(turn))
-    .findLast((source) => markOf(source).rowVersion !== undefined);
-  const version = (markOf(copied).rowVersion ?? 0) + runsOfReply;
+  const version = copiedVersionOf(turns, sources) + runsOfReply;
   return { row: { message, questionId, version, startedAt }, turns, sources, runBefore: runIds[first - 1] };
+}
+
+/**
+ * Returns the version from which the last reply continues if it was copied back from the table, and otherwise 0.
+ * @param {ReplyAtRunEnd["turns"]} turns
+ * @param {ReplyAtRunEnd["sources"]} sources
+ */
+function copiedVersionOf(turns, sources) {
+  const lastTurn = turns.slice(-2).flatMap((message) => sources.get(message));
+  const copied = lastTurn.findLast((source) => markOf(source).rowVersion !== undefined);
+  return markOf(copied).rowVersion ?? 0;
 }
 
 /**
@@ -113,13 +131,11 @@ async function unlessReplaced(log, thread, runId, message) {
  * a decision, so the call counts as denied. The result is a1 with that denial, and version 2.
  * @param {Client} log
  * @param {Thread} thread
- * @param {NonNullable<Awaited<ReturnType<typeof replyAfterRun>>>} atRunEnd
+ * @param {ReplyAtRunEnd} atRunEnd
  */
 async function updatedPreviousReply(log, thread, { row: next, turns, sources, runBefore }) {
   // The conversation ends with: user message, previous reply, user message, this reply.
   const message = turns.at(-3);
-  const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
-    parts.filter(({ toolCallId }) => toolCallId !== undefined);
   if (!message || callsOf(message).length === 0) return undefined;
 
   // If the outcome was sent for a row of the table, it carries a version to continue from.
@@ -130,9 +146,21 @@ async function updatedPreviousReply(log, thread, { row: next, turns, sources, ru
   // Otherwise compare with the reply as its last run has left it. It has changed only if a call was still open then.
   if (!runBefore) return undefined;
   const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
-  if (!row || row.message.id !== message.id) return undefined;
-  const wasComplete = callsOf(row.message).every(({ state }) => state.startsWith("output"));
-  if (wasComplete) return undefined;
-  const { status } = (await runOf(log, runBefore)) ?? {};
-  return status === "failed" || status === "lost" ? undefined : { ...row, message, version: row.version + 1 };
+  if (!row || !hadOpenCall(row, message.id)) return undefined;
+  if (hasFailed(await runOf(log, runBefore))) return undefined;
+  return { ...row, message, version: row.version + 1 };
 }
+
+const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
+  parts.filter(({ toolCallId }) => toolCallId !== undefined);
+
+/**
+ * Reports whether a row is a version of the reply with this id, and has a tool call without an outcome.
+ * @param {Row} row
+ * @param {string} replyId
+ */
+const hadOpenCall = ({ message }, replyId) =>
+  message.id === replyId && callsOf(message).some(({ state }) => !state.startsWith("output"));
+
+/** @param {{ status: string } | null} run */
+const hasFailed = (run) => run?.status === "failed" || run?.status === "lost";

@@ -1,12 +1,12 @@
 // Translates the UI message stream of the Vercel AI SDK into AG-UI events, for agents that do not use runlog's steps.
 // The stream consists of chunks, such as `text-delta`. In the names of chunks, a "step" is the SDK's word for one model
-// call with its tool calls. This file handles tool results, approvals and the end of the run. ui-parts-to-ag-ui.js
-// handles texts and tool calls.
+// call with its tool calls. This file dispatches the chunks: ui-parts-to-ag-ui.js translates texts and tool calls, and
+// ui-stream-outcome.js builds the last event of the run.
 import { resultEvent } from "../events.js";
-import { usageByModel } from "../records/terminal-event.js";
 import { iterate } from "../event-sources/source-iteration.js";
 import { outputMetadata } from "./tool-result-metadata.js";
 import { metadataOf, PartTranslator } from "./ui-parts-to-ag-ui.js";
+import { StreamOutcome } from "./ui-stream-outcome.js";
 
 /**
  * Translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.
@@ -31,18 +31,7 @@ export async function* agentEvents(source, runId) {
 /** Turns the chunks of one stream into the events of one run. */
 class Translation {
   #parts;
-  /**
-   * The interrupts of the open approval requests, by id.
-   * @type {Map<string, object>}
-   */
-  #approvals = new Map();
-  /** @type {string | undefined} */
-  #finishReason;
-  /**
-   * The metadata of the SDK's message.
-   * @type {any}
-   */
-  #metadata;
+  #outcome = new StreamOutcome();
   /** Whether an `abort` or `error` chunk has ended the run. */
   ended = false;
 
@@ -58,6 +47,7 @@ class Translation {
    */
   *of(chunk) {
     const parts = this.#parts;
+    const outcome = this.#outcome;
     switch (chunk.type) {
       case "text-start":
       case "reasoning-start":
@@ -85,11 +75,9 @@ class Translation {
       case "tool-output-denied":
         return yield* this.#result(chunk, { status: "denied" }, { denied: true });
       case "tool-approval-request":
-        if (!chunk.isAutomatic) this.#approvals.set(chunk.approvalId, interruptOf(chunk));
-        return;
+        return outcome.openApproval(chunk);
       case "tool-approval-response":
-        this.#approvals.delete(chunk.approvalId);
-        return;
+        return outcome.closeApproval(chunk);
       case "start-step":
         return parts.startStep();
       case "finish-step":
@@ -97,10 +85,9 @@ class Translation {
       case "reset-step":
         return yield* parts.resetStep();
       case "start":
-        return this.#mergeMetadata(chunk);
+        return outcome.mergeMetadata(chunk);
       case "finish":
-        this.#finishReason = chunk.finishReason ?? this.#finishReason;
-        return this.#mergeMetadata(chunk);
+        return outcome.finish(chunk);
       case "abort":
         this.ended = true;
         yield* parts.endAll();
@@ -110,44 +97,18 @@ class Translation {
         return yield { type: "RUN_ERROR", message: chunk.errorText };
     }
     // AG-UI has no event for any other chunk.
-    this.#mergeMetadata(chunk);
+    outcome.mergeMetadata(chunk);
     if (!chunk.transient) yield parts.custom(chunk);
   }
 
   /**
-   * Ends the run. If the user must approve a call, the run waits for the decision.
-   * @param {any[]} [steps] the model calls, if the source is a result of `streamText`. Without them, the token usage
-   *   comes from the metadata of the message
+   * Yields the last events of the run.
+   * @param {any[]} [steps] the model calls, if the source is a result of `streamText`
    * @returns {Generator<any, void, void>}
    */
   *end(steps) {
     yield* this.#parts.endAll();
-    const finishReason = this.#finishReason;
-    if (finishReason === "error")
-      return yield {
-        type: "RUN_ERROR",
-        message: "The model ended its answer with an error.",
-        code: "model_error",
-        metadata: { finishReason },
-      };
-    const interrupts = [...this.#approvals.values()].filter(
-      (/** @type {any} */ { toolCallId }) => !this.#parts.isWithdrawn(toolCallId),
-    );
-    const modelCalls = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
-    const callsWithUsage = modelCalls.filter(({ usage }) => typeof usage?.totalTokens === "number");
-    const usage = usageByModel(callsWithUsage.map(usageOf));
-    yield {
-      type: "RUN_FINISHED",
-      ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
-      ...(usage.length > 0 && { usage }),
-      ...metadataOf({ metadata: this.#metadata }, finishReason ? { finishReason } : undefined),
-    };
-  }
-
-  /** @param {{ messageMetadata?: any }} chunk */
-  #mergeMetadata({ messageMetadata }) {
-    if (messageMetadata !== undefined && messageMetadata !== null)
-      this.#metadata = deepMerge(this.#metadata, messageMetadata);
+    yield this.#outcome.terminalEvent(steps, (toolCallId) => this.#parts.isWithdrawn(toolCallId));
   }
 
   /**
@@ -161,39 +122,4 @@ class Translation {
     const { metadata: _, ...event } = resultEvent(toolCallId, output);
     yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, outcome) };
   }
-}
-
-/** @param {any} request */
-function interruptOf({ approvalId: id, toolCallId, reason: message, signature, inputSchemaInput }) {
-  return {
-    id,
-    reason: "tool_approval",
-    toolCallId,
-    ...(message && { message }),
-    ...metadataOf({ signature, inputSchemaInput }),
-  };
-}
-
-/** @param {any} step */
-const usageOf = ({ model, usage }) => ({
-  provider: model?.provider,
-  model: model?.modelId,
-  inputTokens: usage.inputTokens,
-  outputTokens: usage.outputTokens,
-  totalTokens: usage.totalTokens,
-  reasoningTokens: usage.outputTokenDetails?.reasoningTokens,
-  cachedInputTokens: usage.inputTokenDetails?.cacheReadTokens,
-});
-
-/**
- * Merges objects at all depths, as the SDK does with the metadata of a message.
- * @param {any} before
- * @param {any} change
- * @returns {any}
- */
-function deepMerge(before, change) {
-  if (change === undefined) return before;
-  if (before?.constructor !== Object || change?.constructor !== Object) return change;
-  const mergedFields = Object.entries(change).map(([name, value]) => [name, deepMerge(before[name], value)]);
-  return { ...before, ...Object.fromEntries(mergedFields) };
 }
