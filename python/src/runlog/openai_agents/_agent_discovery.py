@@ -20,14 +20,20 @@ def team_of(agent: Agent[Any], *, as_tools: bool = True, without: Collection[str
 
     It does not follow the tools whose names are in `without`.
     """
-    found = [agent]
-    for one in found:  # breadth-first search: the list grows during the loop
-        reached: list[Any] = [target for handoff in one.handoffs for target in targets_of(handoff)]
-        reached += [agent_of_tool(tool) for tool in one.tools if as_tools and tool.name not in without]
-        for new in reached:
-            if new is not None and all(new is not old for old in found):
-                found.append(new)
-    return found
+    team = [agent]
+    for current in team:  # breadth-first search: the list grows during the loop
+        for reached in _next_agents(current, as_tools, without):
+            if all(reached is not known for known in team):
+                team.append(reached)
+    return team
+
+
+def _next_agents(agent: Agent[Any], as_tools: bool, without: Collection[str]) -> list[Agent[Any]]:
+    """Returns the agents that one handoff or one tool of an agent leads to."""
+    agents = [target for handoff in agent.handoffs for target in targets_of(handoff)]
+    if as_tools:
+        agents += [agent_of_tool(tool) for tool in agent.tools if tool.name not in without]
+    return [reached for reached in agents if reached is not None]
 
 
 def targets_of(handoff: Agent[Any] | Handoff[Any, Any]) -> list[Agent[Any]]:
@@ -42,10 +48,10 @@ def reachable(start: object, *, into_agents: bool = True) -> list[object]:
     """Returns an agent or a handoff, and all objects to which its tools, handoffs and functions refer."""
     found: list[object] = [start]
     known = {id(start)}
-    for one in found:
-        if isinstance(one, Agent) and not into_agents:
+    for current in found:
+        if isinstance(current, Agent) and not into_agents:
             continue
-        for reference in _references_of(one):
+        for reference in _references_of(current):
             if id(reference) not in known:
                 known.add(id(reference))
                 found.append(reference)
@@ -68,8 +74,13 @@ def _references_of(value: object) -> Iterator[object]:
     elif isinstance(value, functools.partial):
         yield from (value.func, *value.args, *value.keywords.values())
     elif isinstance(value, list | tuple | dict):
-        parts = value.values() if isinstance(value, dict) else value
-        yield from (part for part in list(parts) if isinstance(part, Agent | FunctionTool | types.FunctionType))
+        yield from _elements_of(value)
+
+
+def _elements_of(collection: list[Any] | tuple[Any, ...] | dict[Any, Any]) -> list[object]:
+    """Returns the agents, tools and functions in a collection."""
+    elements = list(collection.values() if isinstance(collection, dict) else collection)
+    return [element for element in elements if isinstance(element, Agent | FunctionTool | types.FunctionType)]
 
 
 def _used_by(function: types.FunctionType) -> Iterator[object]:

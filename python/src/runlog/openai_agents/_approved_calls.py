@@ -22,7 +22,7 @@ def result_of(execution: Execution, decision: Decision) -> JsonObject | None:
     """Returns the result that an earlier run has given to the call."""
     messages = execution.branch["messages"]
     call = find_call(messages, decision.call_id)
-    return call and next((one for one in reversed(messages) if one.get("toolCallId") == call["id"]), None)
+    return call and next((message for message in reversed(messages) if message.get("toolCallId") == call["id"]), None)
 
 
 def is_due(execution: Execution, decision: Decision) -> bool:

@@ -14,11 +14,11 @@ from typing import Any, TypeVar
 
 from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, RunContextWrapper, RunState, handoff
 
-from ._durable_model import ModelProxy
 from ._durable_tools import durable_tool
 from ._guardrails import durable_guardrails
 from ._handoffs import durable_handoff
 from ._invoke_state import Invocation
+from ._model_proxy import ModelProxy
 from ._private_api import PUBLIC_AGENT, current_agent, replace_current_agent, replace_open_calls
 from ._unsupported_features import check_agent
 
@@ -132,7 +132,7 @@ class DurableCopies:
         if name == "model":
             return self._model(value)
         if name == "handoffs":
-            return [self._handoff(one) for one in value]
+            return [self._handoff(given) for given in value]
         if name in ("input_guardrails", "output_guardrails"):
             return durable_guardrails(self._invocation, value)
         return value
@@ -149,7 +149,6 @@ class DurableCopies:
 
         Other tools, and the copies that this invocation has made, stay the same.
         """
-        # `owns` recognizes the wrapper functions that this invocation has made.
         if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
             return given
         original = original_of(given)

@@ -31,7 +31,6 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
     """Returns a copy of a guardrail whose function runs as a step. Such a copy is returned as it is."""
-    # `invocation.own`, below, marks a wrapper function, and `owns` recognizes it.
     if invocation.owns(guardrail.guardrail_function):
         return guardrail
     label = guardrail.get_name()
@@ -56,10 +55,10 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
         return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])
 
     async def check_input(*arguments: Any) -> Any:
-        """Also reports a pass to `live_events`, which hides the first reply until all input guardrails have passed."""
+        """Also reports a pass to the gate that hides the first reply until all input guardrails have passed."""
         output = await check_once(*arguments)
-        if invocation.live_events and not output.tripwire_triggered:
-            invocation.live_events.input_has_passed()
+        if invocation.delayed_events and not output.tripwire_triggered:
+            invocation.delayed_events.input_gate.record_pass()
         return output
 
     copied = copy.copy(guardrail)

@@ -16,7 +16,7 @@ from .._runtime._user_functions import await_if_needed
 from .._step import Attempt
 from .._steps._scope import escape
 from ._agent_discovery import targets_of
-from ._delayed_events import LiveEvents
+from ._delayed_events import DelayedEvents
 from ._invoke_state import Invocation
 from ._private_api import agent_of_handoff, set_agent_of_handoff
 from ._reply_layout import METADATA
@@ -36,49 +36,16 @@ def durable_handoff(
     describe_failure = getattr(handoff, "failure_error_function", None)
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
-        chosen: list[Agent[Any]] = []  # gets the agent if the handoff runs on this host
-        record: JsonObject = {}  # gets the step record if an earlier host has stored it
-
-        async def work(attempt: Attempt) -> Any:
-            try:
-                agent = await handoff.on_invoke_handoff(context, arguments)
-                chosen.append(agent)
-            except Exception as error:
-                if not describe_failure:
-                    raise
-                text = await await_if_needed(describe_failure(context, error))
-                record["declined"] = attempt.record_fields["declined"] = True
-                attempt.result_metadata = {"failed": True}
-                return text
-            attempt.record_fields["agent"] = agent.name
-            attempt.result_metadata = {METADATA: {"handoff": agent.name}}
-            return handoff.get_transfer_message(agent)
-
-        # An inner agent can outlive the tool that has started it. Its handoffs then run without a step, further below.
+        call = _HandoffCall(handoff, describe_failure, context, arguments)
+        # An inner agent can outlive the tool that has started it. Its handoffs then run without a step, below.
         if not invocation.caller.ended:
-            # The SDK does not pass the id of the tool call, so look it up in the model's newest reply.
-            id = invocation.id_of_step(next(one.call_id for one in invocation.calls if one.name == handoff.tool_name))
-            text = await invocation.step(
-                f"tool:{escape(id)}",
-                work,
-                label=handoff.tool_name,
-                context=context.context,
-                call_id=id if invocation.live_events else None,
-                recall=record.update,
-            )
-            if invocation.live_events:
-                # The step has stored the call's result, so `live_events` need not publish one.
-                invocation.live_events.record_result(id)
-            if record.get("declined"):
-                raise _Declined(text)
-
-        # After a replay, find the agent by its stored name. A fixed handoff has only one target, whatever its name is.
-        found = chosen or [agent for agent in targets if record.get("agent") == agent.name or (record and is_fixed)]
-        # A custom handoff can create its agent when it runs. If no unique target is found, it must run again.
-        return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
+            await call.perform(invocation)
+        agent = call.next_agent(targets, is_fixed=is_fixed)
+        if agent is None:  # also after a replay, if a custom handoff creates its agent when it runs
+            agent = await handoff.on_invoke_handoff(context, arguments)
+        return copy_of(agent)
 
     copied = copy.copy(handoff)
-    # `own` marks the wrapper, so that this invocation does not wrap it a second time.
     copied.on_invoke_handoff = invocation.own(invoke)
     if describe_failure:
         copied.failure_error_function = lambda context, error: (
@@ -87,16 +54,73 @@ def durable_handoff(
     copies = [copy_of(agent) for agent in targets]
     if is_fixed:
         set_agent_of_handoff(copied, copies[0])
-    if invocation.live_events and (input_filter := handoff.input_filter or invocation.config.handoff_input_filter):
-        copied.input_filter = _publishing_results(invocation.live_events, input_filter)
+    input_filter = handoff.input_filter or invocation.config.handoff_input_filter
+    if invocation.delayed_events and input_filter:
+        copied.input_filter = _publishing_results(invocation.delayed_events, input_filter)
     return copied
 
 
-def _publishing_results(live_events: LiveEvents, input_filter: Callable[[HandoffInputData], Any]) -> Any:
+class _HandoffCall:
+    """One call of a handoff."""
+
+    def __init__(
+        self, handoff: Handoff[Any, Any], describe_failure: Any, context: RunContextWrapper[Any], arguments: str
+    ) -> None:
+        self._handoff, self._describe_failure = handoff, describe_failure
+        self._context, self._arguments = context, arguments
+        self._agents_chosen_here: list[Agent[Any]] = []  # by the attempts on this host
+        self._record: JsonObject = {}  # the step record, if an earlier host has stored it
+
+    async def perform(self, invocation: Invocation) -> None:
+        """Runs or replays the handoff's step. It raises `_Declined` if the handoff has failed with a message."""
+        tool_name = self._handoff.tool_name
+        # The SDK does not pass the id of the tool call, so look it up in the model's newest reply.
+        call_id = invocation.id_of_step(next(call.call_id for call in invocation.calls if call.name == tool_name))
+        text = await invocation.step(
+            f"tool:{escape(call_id)}",
+            self._attempt,
+            label=tool_name,
+            context=self._context.context,
+            call_id=call_id if invocation.is_top_level else None,
+            recall=self._record.update,
+        )
+        if invocation.delayed_events:
+            invocation.delayed_events.record_result(call_id)
+        if self._record.get("declined"):
+            raise _Declined(text)
+
+    def next_agent(self, targets: list[Agent[Any]], *, is_fixed: bool) -> Agent[Any] | None:
+        """Returns the agent that the step has chosen, or None if that is unknown or ambiguous."""
+        if self._agents_chosen_here:
+            candidates = self._agents_chosen_here
+        elif self._record and is_fixed:  # its only target can have another name by now
+            candidates = targets
+        else:
+            candidates = [agent for agent in targets if agent.name == self._record.get("agent")]
+        return candidates[0] if len(candidates) == 1 else None
+
+    async def _attempt(self, attempt: Attempt) -> Any:
+        """Runs the handoff, and returns the text that the model gets as its result."""
+        try:
+            agent = await self._handoff.on_invoke_handoff(self._context, self._arguments)
+            self._agents_chosen_here.append(agent)
+        except Exception as error:
+            if not self._describe_failure:
+                raise
+            text = await await_if_needed(self._describe_failure(self._context, error))
+            self._record["declined"] = attempt.record_fields["declined"] = True
+            attempt.result_metadata = {"failed": True}
+            return text
+        attempt.record_fields["agent"] = agent.name
+        attempt.result_metadata = {METADATA: {"handoff": agent.name}}
+        return self._handoff.get_transfer_message(agent)
+
+
+def _publishing_results(delayed_events: DelayedEvents, input_filter: Callable[[HandoffInputData], Any]) -> Any:
     """Wraps a handoff's `input_filter`. It is for the next model, so readers still get the results that it removes."""
 
     async def filtered(data: HandoffInputData) -> Any:
-        await live_events.publish_results(item.raw_item for item in data.new_items)
+        await delayed_events.publish_results(item.raw_item for item in data.new_items)
         return await await_if_needed(input_filter(data))
 
     return filtered

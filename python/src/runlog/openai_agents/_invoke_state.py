@@ -20,7 +20,7 @@ from .._runtime._threads import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
-from ._delayed_events import LiveEvents
+from ._delayed_events import DelayedEvents
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -58,7 +58,7 @@ class Invocation:
     """The agent that has the turn, as the user has given it."""
     prefix: str = ""
     """The beginning of the names of its steps."""
-    live_events: LiveEvents | None = None
+    delayed_events: DelayedEvents | None = None
     """Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
     """The function calls in the newest reply of a model."""
@@ -67,6 +67,11 @@ class Invocation:
     def execution(self) -> Execution:
         """The run to which the steps belong."""
         return self.caller.execution
+
+    @property
+    def is_top_level(self) -> bool:
+        """Whether this is the agent of `invoke`, which readers see, and no inner agent."""
+        return self.delayed_events is not None
 
     @property
     def has_output_guardrails(self) -> bool:
@@ -87,7 +92,7 @@ class Invocation:
 
         It is shortened for events, which inner agents do not have.
         """
-        return logged_id(call_id) if self.live_events else call_id
+        return logged_id(call_id) if self.is_top_level else call_id
 
     async def step(
         self,

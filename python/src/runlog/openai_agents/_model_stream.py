@@ -13,7 +13,7 @@ from agents.items import TResponseOutputItem
 from .._api_types import JsonObject
 from .._breaks import is_broken_stream
 from ._private_api import chunk_reader, turn_decision
-from ._reply_recorder import reply_value, tokens_of, turn_of
+from ._reply_codec import reply_value, tokens_of, turn_of
 
 # Errors inside a stream that are worth a retry. Without a stream, the provider's client would retry them itself.
 _TRANSIENT_CODES = ("server_error", "rate_limit_exceeded")
@@ -86,7 +86,7 @@ class ModelStream:
         if chunk is None:
             self._has_begun = self._awaits_last_chunk = True
         elif chunk.choices:
-            if any(one.finish_reason for one in chunk.choices):
+            if any(choice.finish_reason for choice in chunk.choices):
                 self._awaits_last_chunk = False
         elif getattr(chunk, "usage", None):
             self._awaits_last_chunk = False

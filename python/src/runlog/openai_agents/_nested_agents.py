@@ -22,12 +22,13 @@ from .._steps._execution import Execution
 from .._steps._scope import escape
 from .._warnings import warn_once
 from ._durable_agents import DurableCopies, config_of, original_of
-from ._durable_model import CallModel, ModelArguments, ModelProxy, model_step
 from ._invoke_state import Invocation, current_caller
+from ._model_proxy import ModelProxy
+from ._model_step import CallModel, ModelArguments, ModelStep
 from ._model_stream import ModelStream
 from ._nested_agent_session import DurableSession
 from ._private_api import AgentRunner, first_agent, sdk_runs, set_first_agent, set_last_agent
-from ._reply_recorder import last_events, response_of
+from ._reply_codec import last_events, response_of
 from ._unsupported_features import check_inner_run
 
 _PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is escaped
@@ -109,11 +110,9 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
 def _began_without_inner_agents(execution: Execution) -> bool:
     """Returns whether the caller is replaying a step from an older version, which gave inner agents no steps."""
     order = execution.scopes.order()
-    # The order is `has_unreplayed_steps` while this host has records left to replay. `recorded` has the steps of
-    # earlier hosts.
-    return order.has_unreplayed_steps and not any(
-        name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded
-    )
+    if not order.has_unreplayed_steps:
+        return False
+    return not any(name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded)
 
 
 def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
@@ -174,8 +173,9 @@ class _InnerModel(ModelProxy):
 
     async def _step(self, request: ModelArguments, call_model: CallModel) -> JsonObject:
         """Runs or replays a model step. It raises if a replayed reply has a tool call that would run without a step."""
-        value, was_called = await model_step(self._invocation, self.original, request, call_model)
-        if was_called:
+        step = ModelStep(self._invocation, self.original, request, call_model)
+        value = await step.run()
+        if step.has_called_model:
             return value
         calls = [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]
         if calls:

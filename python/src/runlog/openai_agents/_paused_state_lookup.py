@@ -11,7 +11,9 @@ from typing import NamedTuple
 from .._api_types import JsonObject
 from .._cluster._step_record_reads import read_step_records
 from .._decisions import Decision, outdated_error, read_decisions
+from .._errors import RunlogError
 from .._steps._execution import Execution
+from ._approved_calls import is_due
 
 APPROVALS_STEP = "%approvals"
 
@@ -21,7 +23,7 @@ class PausedTurn(NamedTuple):
 
     interrupted_run_id: str
     value: JsonObject
-    """The value of its step `APPROVALS_STEP`, with the RunState."""
+    """The value of its step `APPROVALS_STEP`, with the `agent` name, the `ids` of the interrupts and the `state`."""
     decisions: dict[str, Decision]
     """The decisions of this run, by the ids of their interrupts. There is at least one."""
 
@@ -37,25 +39,52 @@ class PausedTurns:
         """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
         async with self._lock:
             if self._turns is None:
-                # `has_decisions` says that this run resumes interrupts.
                 self._turns = await self._read() if self._execution.journal.has_decisions else []
             return self._turns
 
+    async def take_newest(self, agent_name: str) -> PausedTurn | None:
+        """Removes and returns an agent's newest paused turn.
+
+        The SDK continues only one state. So the run fails if it also approves a tool call of an older turn.
+        """
+        turns = await self.remaining()
+        turns_of_agent = [turn for turn in turns if turn.value["agent"] == agent_name]
+        if not turns_of_agent:
+            return None
+        newest = turns_of_agent[0]
+        for turn in turns_of_agent:
+            if turn.interrupted_run_id != newest.interrupted_run_id:  # only the turns of other runs are older
+                self._check_no_call_is_due(turn)
+        turns.remove(newest)
+        return newest
+
+    def _check_no_call_is_due(self, older_turn: PausedTurn) -> None:
+        for decision in older_turn.decisions.values():
+            if is_due(self._execution, decision):
+                cause = "The approved call cannot run, because this run also answers a later turn."
+                remedy = f"Answer the interrupt {decision.id} in a run of its own."
+                raise self._execution.fail(RunlogError("interrupt_outdated", f"{cause} {remedy}"))
+
     async def _read(self) -> list[PausedTurn]:
         decisions, interrupts = await read_decisions(self._execution)
-        for one in decisions:
+        for decision in decisions:
             # The approved tool call is not in this run's branch of the conversation, so it must not run here.
-            if one.approves_replaced:
-                raise self._execution.fail(outdated_error(one.id))
+            if decision.approves_replaced:
+                raise self._execution.fail(outdated_error(decision.id))
         turns = []
-        for interrupted_run_id in reversed(dict.fromkeys(one["runId"] for one in interrupts)):
-            decided = {one.id: one for one in decisions if one.entry.get("runId") == interrupted_run_id}
-            if not decided:
-                continue  # this run decides on no interrupt of that run, so its records need not be read
-            for value in await self._values_of(interrupted_run_id):
-                # `ids` has the interrupts that the turn has raised.
-                if own := {id: decided[id] for id in value["ids"] if id in decided}:
-                    turns.append(PausedTurn(interrupted_run_id, value, own))
+        for run_id in reversed(dict.fromkeys(interrupt["runId"] for interrupt in interrupts)):
+            of_run = {decision.id: decision for decision in decisions if decision.entry.get("runId") == run_id}
+            if of_run:
+                turns += await self._turns_of(run_id, of_run)
+        return turns
+
+    async def _turns_of(self, run_id: str, decisions: dict[str, Decision]) -> list[PausedTurn]:
+        """Returns the paused turns of an interrupted run that get one of these decisions."""
+        turns = []
+        for value in await self._values_of(run_id):
+            of_turn = {id: decisions[id] for id in value["ids"] if id in decisions}
+            if of_turn:
+                turns.append(PausedTurn(run_id, value, of_turn))
         return turns
 
     async def _values_of(self, run_id: str) -> list[JsonObject]:

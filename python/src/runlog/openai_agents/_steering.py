@@ -12,8 +12,8 @@ from .._api_types import JsonObject
 from .._prompt_sanitizing import MISSING_RESULT, new_messages
 from .._steps._wait_steps import take_inbox
 from ._guardrails import durable_guardrails
-from ._history import input_items, result_items
 from ._invoke_state import Invocation
+from ._messages_to_input import input_items, result_items
 
 
 class SteeringMessages:
@@ -31,12 +31,14 @@ class SteeringMessages:
         self._known_ids = {message["id"] for message in messages}
         self._results: dict[str, JsonObject] = {}
 
-    def record_results(self, messages: list[JsonObject]) -> None:
-        """Records the conversation's tool results, to replace placeholders in the input.
+    def continue_with(self, later_messages: list[JsonObject], conversation: list[JsonObject]) -> None:
+        """Prepares for a stored RunState. The messages after its interrupt go into the next model call.
 
-        A stored RunState has a placeholder for each older tool call that was approved only after the state was stored.
+        The state has a placeholder for each older tool call that was approved only after the state was stored. The
+        conversation has the real results of these calls.
         """
-        self._results = result_items(messages)
+        self.waiting = later_messages
+        self._results = result_items(conversation)
 
     async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
         """Returns the SDK's input with all these messages. It raises if a guardrail rejects new ones."""
@@ -50,7 +52,7 @@ class SteeringMessages:
             self.inserted.append({"items": new, "after": last, "count": input.count(last)})
         result = [self._with_result(item) for item in input]
         # Insert from back to front, so that the remaining positions stay valid.
-        for inserted in reversed(sorted(self.inserted, key=lambda one: _position_of(one, input))):
+        for inserted in reversed(sorted(self.inserted, key=lambda insertion: _position_of(insertion, input))):
             at = _position_of(inserted, input)
             result[at:at] = inserted["items"]
         if new:
@@ -63,8 +65,8 @@ class SteeringMessages:
 
     async def _check(self, input: list[Any], context: Any) -> None:
         """Runs the input guardrails on an input with new messages, after the first input has passed them."""
-        assert self._invocation.live_events is not None
-        await self._invocation.live_events.input_is_checked.wait()
+        assert self._invocation.delayed_events is not None
+        await self._invocation.delayed_events.input_gate.wait()
         for guardrail in durable_guardrails(self._invocation, self.guardrails):
             checked = await guardrail.run(self._invocation.agent, list(input), RunContextWrapper(context))
             if checked.output.tripwire_triggered:
