@@ -71,22 +71,22 @@ class _RetryWithoutStream:
     def __init__(self, model: BaseChatModel, options: dict[str, Any], error: Exception, *, is_async: bool) -> None:
         """Withdraws the partial reply. It raises `error` again if a call without a stream cannot help."""
         # This list is empty for a model call outside a run, which is never retried here.
-        streams = handlers_in(options.get("run_manager"), StreamEndCheck)
+        checks = handlers_in(options.get("run_manager"), StreamEndCheck)
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
-        has_begun = any(options["run_manager"].run_id in one.started_calls for one in streams)
+        has_begun = any(options["run_manager"].run_id in check.started_calls for check in checks)
         is_broken = is_empty or is_broken_stream(error, has_begun=has_begun)
-        unstreamed = without_stream(model, options, is_async=is_async) if streams and is_broken else None
+        unstreamed = without_stream(model, options, is_async=is_async) if checks and is_broken else None
         if not unstreamed:
             raise error
         self.options = unstreamed
-        self._live_events = streams[-1].live_events
-        self._id = unstreamed["run_manager"].run_id
-        self._live_events.restart(self._id)
+        self._live_events = checks[-1].live_events
+        self._model_call_id = unstreamed["run_manager"].run_id
+        self._live_events.restart(self._model_call_id)
 
     def publish(self, result: ChatResult) -> ChatResult:
         """Gives readers the text of the new reply."""
         for generation in result.generations[:1]:
-            self._live_events.on_llm_new_token("", chunk=generation, run_id=self._id)
+            self._live_events.on_llm_new_token("", chunk=generation, run_id=self._model_call_id)
         return result
 
 

@@ -18,7 +18,8 @@ def _forwarded(event: str) -> Callable[..., None]:
 
     def forward(group: "HandlerGroup", /, *arguments: Any, **details: Any) -> None:
         for handler in group.handlers:
-            if not (method := vars(type(handler)).get(event)):
+            method = vars(type(handler)).get(event)
+            if not method:
                 continue
             try:
                 method(handler, *arguments, **details)
@@ -51,5 +52,5 @@ class HandlerGroup(BaseCallbackHandler):
 
 def handlers_in(callback_manager: object, cls: type[H]) -> list[H]:
     """Returns the handlers of a class that a callback manager of LangChain has in groups."""
-    groups = (one for one in getattr(callback_manager, "handlers", ()) if isinstance(one, HandlerGroup))
+    groups = (group for group in getattr(callback_manager, "handlers", ()) if isinstance(group, HandlerGroup))
     return [handler for group in groups for handler in group.handlers if isinstance(handler, cls)]

@@ -159,10 +159,7 @@ class Saver(BaseCheckpointSaver[int]):
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
         thread, namespace = thread_and_namespace(config)
-        checkpoint = checkpoint.copy()
-        checkpoint["channel_values"] = {
-            name: plain_value(value) for name, value in checkpoint["channel_values"].items()
-        }
+        checkpoint = _with_plain_values(checkpoint)
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
 
@@ -310,6 +307,13 @@ class Saver(BaseCheckpointSaver[int]):
             if isinstance(messages, list) and insert_taken_back(messages, last_id, self.load(stored)):
                 changed.append(channel)
         return changed
+
+
+def _with_plain_values(checkpoint: Checkpoint) -> Checkpoint:
+    """Returns a copy of a checkpoint without the wrappers that some channels put around their values."""
+    copied = checkpoint.copy()
+    copied["channel_values"] = {name: plain_value(value) for name, value in copied["channel_values"].items()}
+    return copied
 
 
 def _reusable_values(parent: SavedCheckpoint | None, changed_channels: set[str]) -> dict[str, StoredValue]:

@@ -120,9 +120,7 @@ class GraphState:
         paused_task, self._paused_task = self._paused_task, None
         match operation:
             case ["checkpoint", thread, namespace, id, parent_id, body, values]:
-                self.checkpoints[thread, namespace][id] = SavedCheckpoint(parent_id, body, values)
-                if not namespace:  # the outermost graph has finished a round of nodes
-                    self.results_of_step = []
+                self._apply_checkpoint(thread, namespace, id, SavedCheckpoint(parent_id, body, values))
             case ["writes", thread, namespace, checkpoint_id, task_id, writes]:
                 self._apply_writes(run_id, (thread, namespace, checkpoint_id), task_id, writes)
             case ["delete_thread", thread]:
@@ -139,11 +137,7 @@ class GraphState:
                 self.tool_resume_values[call] = resume_values
                 self._paused_call = call
             case ["tool_result", call, result]:
-                self.tools_in_progress.discard(call)
-                self.tool_results[call] = result
-                node = call.rsplit(" ", 3)[0]  # the key of a call begins with the namespace of its node
-                if "|" not in node:  # a node of the outermost graph
-                    self.results_of_step.append((node, result))
+                self._apply_tool_result(call, result)
             case ["effects", effects]:
                 self.effects = {**effects}
             case ["settle", call_id]:  # an effect's tool runs again, or the graph has got its result
@@ -158,6 +152,18 @@ class GraphState:
                 self.context_changes[run_id, invocation, namespace].append(change)
             case _:
                 raise RunlogError("upgrade_pending", f"a newer version of this package wrote the graph in run {run_id}")
+
+    def _apply_checkpoint(self, thread: str, namespace: str, id: str, checkpoint: SavedCheckpoint) -> None:
+        self.checkpoints[thread, namespace][id] = checkpoint
+        if not namespace:  # the outermost graph has finished a round of nodes
+            self.results_of_step = []
+
+    def _apply_tool_result(self, call_key: str, result: StoredValue) -> None:
+        self.tools_in_progress.discard(call_key)
+        self.tool_results[call_key] = result
+        node_namespace = call_key.rsplit(" ", 3)[0]
+        if "|" not in node_namespace:  # a node of the outermost graph
+            self.results_of_step.append((node_namespace, result))
 
     def _apply_writes(self, run_id: str, checkpoint: tuple[str, str, str], task_id: str, writes: list[Any]) -> None:
         """Adds the writes of a node. Each is `[index, channel, value]`."""

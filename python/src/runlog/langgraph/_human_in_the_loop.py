@@ -122,7 +122,10 @@ def _are_same_arguments(first: Any, second: Any) -> bool:
         number = float(digits)
         return int(number) if number.is_integer() else number
 
-    return are_equal(*(json.loads(json.dumps(one), parse_float=by_value) for one in (first, second)))
+    def normalized(value: Any) -> Any:
+        return json.loads(json.dumps(value), parse_float=by_value)
+
+    return are_equal(normalized(first), normalized(second))
 
 
 def _check_edit_spelling(interrupt_id: str, payload: JsonObject) -> None:

@@ -99,15 +99,24 @@ def text_of(value: Any) -> str:
 def _as_json(value: Any) -> Any:
     """Bytes become Base64, and NaN and infinity become null, as in JavaScript. The graph keeps the real values."""
     if isinstance(value, dict):
-        return {key if isinstance(key, str) else str(_as_json(key)): _as_json(one) for key, one in value.items()}
+        return {_as_key(key): _as_json(item) for key, item in value.items()}
     if isinstance(value, list | tuple | set | frozenset):
-        return [_as_json(one) for one in value]
+        return [_as_json(item) for item in value]
     if isinstance(value, bytes | bytearray | memoryview):
         return base64.b64encode(value).decode()
     if isinstance(value, float):
         return value if math.isfinite(value) else None
+    return _object_as_json(value)
+
+
+def _object_as_json(value: Any) -> Any:
+    """Converts dataclasses and Pydantic models to their fields, and other objects that JSON lacks to text."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return _as_json(dataclasses.asdict(value))
     if isinstance(value, BaseModel):
         return _as_json(value.model_dump())
     return value if value is None or isinstance(value, str | int) else str(value)
+
+
+def _as_key(key: Any) -> str:
+    return key if isinstance(key, str) else str(_as_json(key))

@@ -166,9 +166,11 @@ def without_stream(model: BaseChatModel, options: dict[str, Any], *, is_async: b
     """Returns the options with which a call does not stream, if it streams only because of its handlers."""
     manager = copy.copy(options["run_manager"])
     plain = options | {"run_manager": manager}
-    manager.handlers = [one for one in manager.handlers if not isinstance(one, _handlers._StreamingCallbackHandler)]
-    before, after = (model._should_stream(async_api=is_async, **one) for one in (options, plain))
-    return plain if before and not after else None
+    streaming_class = _handlers._StreamingCallbackHandler
+    manager.handlers = [handler for handler in manager.handlers if not isinstance(handler, streaming_class)]
+    streams_with_handlers = model._should_stream(async_api=is_async, **options)
+    streams_without_handlers = model._should_stream(async_api=is_async, **plain)
+    return plain if streams_with_handlers and not streams_without_handlers else None
 
 
 def extend_model_calls(blocking: Callable[[Any], Any], awaiting: Callable[[Any], Any]) -> None:
@@ -198,30 +200,22 @@ def continue_at_checkpoints(
     """
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
-        """Runs before a graph's first superstep. `call` is LangGraph's original method.
-
-        1. Wrap the channels, so that checkpoints contain their whole values.
-        2. If LangGraph wants to resume a subgraph that is in fact called anew, turn the resuming off.
-        3. If the graph continues at a checkpoint, and is a subgraph: make it reuse the writes of its finished nodes,
-           unless the config selects a checkpoint ("time travel"). Also check that it has the nodes that it needs.
-        4. If the graph continues at a checkpoint, subtract the supersteps that this run has made already from
-           `loop.stop`, the superstep at which `recursion_limit` ends the graph.
-        """
+        """Runs before a graph's first superstep. `call` is LangGraph's original method."""
         loop.channels = with_whole_values(loop.channels)
-        settings, checkpoint_settings = loop.config["configurable"], loop.checkpoint_config["configurable"]
+        settings = loop.config["configurable"]
         if settings.get(_names.CONFIG_KEY_RESUMING):
             is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
             settings[_names.CONFIG_KEY_RESUMING] = not is_new
-        if settings.get(_names.CONFIG_KEY_RESUMING, loop.input is None or isinstance(loop.input, Command)):
-            is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
-            if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:
-                # Each subgraph gets `checkpoint_id=None`, and LangGraph 1.1 only looks for the key.
-                loop.is_replaying = False
+        if _continues_at_checkpoint(loop):
             if loop.is_nested:
+                _reuse_writes_of_finished_nodes(loop)
                 saved = CheckpointTuple(loop.config, loop.checkpoint, {}, None, loop.checkpoint_pending_writes)
                 check_nodes(loop.checkpointer, saved, loop.nodes, loop.channels)
-            if (first := first_step(loop.checkpointer, checkpoint_settings["checkpoint_ns"])) is not None:
-                loop.stop -= loop.step - first
+            first = first_step(loop.checkpointer, loop.checkpoint_config["configurable"]["checkpoint_ns"])
+            if first is not None:
+                # `loop.stop` is the superstep at which `recursion_limit` ends the graph.
+                supersteps_made = loop.step - first
+                loop.stop -= supersteps_made
         return call()
 
     def add_error_handlers(loop: Any, call: Callable[[], None]) -> None:
@@ -233,6 +227,20 @@ def continue_at_checkpoints(
     if hasattr(_Loop, "_resume_error_handlers_if_applicable"):  # since LangGraph 1.2
         LANGGRAPH.require_in(_Loop, "PregelLoop", "_reapply_writes_to_succeeded_nodes")
         _extend_loop(saver, "_resume_error_handlers_if_applicable", add_error_handlers)
+
+
+def _continues_at_checkpoint(loop: Any) -> bool:
+    has_no_new_input = loop.input is None or isinstance(loop.input, Command)
+    return bool(loop.config["configurable"].get(_names.CONFIG_KEY_RESUMING, has_no_new_input))
+
+
+def _reuse_writes_of_finished_nodes(loop: Any) -> None:
+    """Keeps a subgraph from running its finished nodes again, unless its config selects a checkpoint."""
+    settings = loop.config["configurable"]
+    is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
+    if not settings.get("checkpoint_id") and not is_time_travel:
+        # Each subgraph gets `checkpoint_id=None`, and LangGraph 1.1 only looks for the key.
+        loop.is_replaying = False
 
 
 def _extend_loop(saver: type, name: str, around: Callable[[Any, Callable[[], Any]], Any]) -> None:

@@ -85,7 +85,8 @@ class RecordFormat:
         """Returns the text of operations that were split, and of as many new pieces as fit."""
         pieces = self._pieces.all[self._stored_pieces : self._end_of_next_text()]
         shapes = self._splitter.encode([len(piece) if isinstance(piece, bytes) else piece for piece in pieces])
-        plain = b"".join([f"[{shapes},{operations}]\n".encode(), *(one for one in pieces if isinstance(one, bytes))])
+        new_bytes = b"".join(piece for piece in pieces if isinstance(piece, bytes))
+        plain = f"[{shapes},{operations}]\n".encode() + new_bytes
         # Loading a dictionary costs far more than compressing a text, so the deflater is reused if possible.
         deflater = self._deflater or zlib.compressobj(wbits=-15, memLevel=_MEMORY_LEVEL, zdict=self._window)
         deflated = deflater.compress(plain) + deflater.flush(zlib.Z_SYNC_FLUSH) + _LAST_BLOCK
@@ -96,6 +97,10 @@ class RecordFormat:
 
     def decode(self, text: str) -> list[Operation]:
         """Reads the next text of the branch."""
+        return self._parse(self._inflate(text))
+
+    def _inflate(self, text: str) -> bytes:
+        """Returns the content of a text, and adds it to the dictionary for the next one."""
         encoded, self._encoded = self._encoded, None
         if encoded and encoded.text == text:  # this host has just encoded the text, so it need not inflate it
             plain, self._deflater = encoded.plain, encoded.deflater
@@ -103,15 +108,17 @@ class RecordFormat:
             inflater = zlib.decompressobj(wbits=-15, zdict=self._window)
             plain, self._deflater = inflater.decompress(base64.b64decode(text)), None
         self._window = (self._window + plain)[-_WINDOW:]
+        return plain
 
-        # Read the line of JSON, and then the new pieces. A shape is the length of a piece of bytes, or a group.
+    def _parse(self, plain: bytes) -> list[Operation]:
+        """Adds the new pieces of an inflated text, and returns its operations."""
         at = plain.index(b"\n") + 1
         shapes, operations = json.loads(plain[:at])
         for shape in shapes:
-            if isinstance(shape, int):
+            if isinstance(shape, int):  # the length of a piece of bytes
                 self._pieces.add(plain[at : at + shape])
                 at += shape
-            else:
+            else:  # a group
                 self._pieces.add(tuple(shape))
         self._stored_pieces += len(shapes)
         return list(operations)

@@ -24,7 +24,7 @@ def watch_writes(config: RunnableConfig) -> Writes:
     def write(writes: Writes) -> None:
         # Drop writes to RESUME. With them, `interrupt()` would save the resume values of this tool call for the whole
         # node, and the node's next interrupt would get one of these values.
-        without_resume = [one for one in writes if one[0] != RESUME]
+        without_resume = [pair for pair in writes if pair[0] != RESUME]
         recorded.extend(without_resume)
         send(without_resume)
 

@@ -89,19 +89,24 @@ class StartedCalls:
         call_id = unquote(tool.removeprefix("tool:").rpartition("#")[0])
         if not slash and "begin" in record:
             self._begin_attempt(call_id, tool, change, decisions)
-        if not (started := self.open.get(call_id)):
+        started = self.open.get(call_id)
+        if not started:
             return
         if "begin" in record or slash:
             if not own and "result" not in record:  # the value of such a record is in another event
                 started.records = [*started.records, _renamed(record, started.name + slash + inner)]
-        elif "error" in record and "graph" not in record:
-            # The tool has raised, and the graph has got no result.
-            started.error = record["error"]
         else:
-            # The tool has ended, and the graph has got its result.
-            del self.open[call_id]
-            if not record.get("interrupted"):
-                started.result = _result_in(change)
+            self._end_attempt(call_id, change)
+
+    def _end_attempt(self, call_id: str, change: Change) -> None:
+        """Records how the attempt of an open call has ended. The call stays open if the graph has got no result."""
+        record, started = change.record, self.open[call_id]
+        if "error" in record and "graph" not in record:
+            started.error = record["error"]
+            return
+        del self.open[call_id]
+        if not record.get("interrupted"):
+            started.result = _result_in(change)
 
     def _begin_attempt(self, call_id: str, step_name: str, change: Change, decisions: Decisions) -> None:
         """Records that an attempt of a tool begins. The first attempt opens the call."""

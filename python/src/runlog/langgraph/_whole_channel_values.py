@@ -54,7 +54,9 @@ class _WholeValueChannel(Channel):
 
 def with_whole_values(channels: Mapping[str, Channel]) -> dict[str, Channel]:
     """Returns the channels of a running graph in a form whose checkpoints have their values."""
-    return {name: _WholeValueChannel(one) if _is_partial(one) else one for name, one in channels.items()}
+    return {
+        name: _WholeValueChannel(channel) if _is_partial(channel) else channel for name, channel in channels.items()
+    }
 
 
 def stores_its_value(channel: object) -> bool:

@@ -7,8 +7,8 @@ what the tools of the earlier run have changed.
 from typing import Any
 
 from .._api_types import JsonObject
-from .._context._snapshot import snapshot
 from .._context._diff_application import apply_changes
+from .._context._snapshot import snapshot
 from .._context._snapshot_diff import changes_between
 from .._context._values import Unstorable
 from .._errors import RunlogError

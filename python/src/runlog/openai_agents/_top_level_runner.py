@@ -10,8 +10,8 @@ from typing import Any
 from agents import Agent, InputGuardrail, RunConfig, Runner, RunResult, RunState
 from agents.run import CallModelData
 
-from .._runtime._user_functions import await_if_needed
 from .._runtime._deferred_cancels import uninterrupted
+from .._runtime._user_functions import await_if_needed
 from .._step import current_step
 from ._delayed_events import DelayedEvents
 from ._durable_agents import DurableCopies
