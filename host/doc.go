@@ -14,9 +14,9 @@
 //	turn.go                             the agent works, and its updates become events
 //	permission_request.go               the agent requests a permission, which ends the run with an interrupt
 //	permission_response.go              a client's decision begins the next run of the turn
-//	cancel.go                           a client stops the turn
+//	prompt_cancel.go                           a client stops the turn
 //	held_run.go, run_writer.go          the events are written to the log
-//	event_stream.go, session_follow.go  the clients receive the events from the log
+//	event_stream.go, event_stream_follower.go  the clients receive the events from the log
 //
 // background_turn.go records what the agent sends between prompts. takeover.go finds runs that no host works on: those
 // of a dead host, and those that other clients have created. thread_runs.go lists the kinds of runs in a session.
