@@ -24,7 +24,7 @@
 //
 // # Files
 //
-// Begin with client.go. Then read append.go, a typical call, and http_nodes.go, which sends and retries every call. A
+// Begin with client.go. Then read append.go, a typical call, and http_retries.go, which sends and retries every call. A
 // host writes through the [Handle] in host_handle.go. The prefix of a file names its group:
 //
 //	run_      create, read, follow, search and retry runs

@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -14,14 +13,10 @@ import (
 
 // A proxy can reject one write for good: because of its size, or because a firewall objects to its content. A host that
 // retries would then never get on. This file detects such a write, and turns the rejection into the refusal too_large.
-// It does so for appends, and for the calls that create child runs.
 //
 // A refusal promises that nothing was written, but an earlier attempt may have passed the proxy. So the client first asks
-// a node about the write, with a request that does not have its content. That request is the look-up.
-//
-// An earlier attempt can also still be on its way, and arrive after the look-up. To prevent that for an append, the
-// look-up stores a small placeholder event, the fence, under the append's producer sequence number. The cluster accepts
-// each number only once, so it then refuses the late attempt.
+// a node about the write, with a request that does not have its content. That request is the look-up. There is one for appends
+// (http_proxy_blocked_appends.go), and one for the calls that create child runs (http_proxy_blocked_calls.go).
 
 // blockedAfter is for how long a write must get proxy responses, while runlog serves other requests, until it counts as
 // rejected.
@@ -74,6 +69,22 @@ func (b blockedWrite) isFinal(s *servers) bool {
 	return b.rejections != nil && b.rejections.isLong() && s.successes.isLong()
 }
 
+// update records the result of a request.
+func (b *blockedWrite) update(err error) {
+	if err == nil || isRefusal(err) {
+		b.outcomeUnknown, b.rejections = false, nil
+		return
+	}
+	b.outcomeUnknown = b.outcomeUnknown || errors.Is(err, ErrOutcomeUnknown)
+	response := asProxyResponse(err)
+	if !isLasting(response) {
+		b.rejections = nil
+		return
+	}
+	b.rejections, b.status = cmp.Or(b.rejections, new(streak)), response.Status
+	b.rejections.extend()
+}
+
 // guardedWrite is a write that a proxy may reject. A proxy knows nothing about earlier attempts, so only a node can say
 // whether the write was carried out.
 type guardedWrite struct {
@@ -91,24 +102,26 @@ type guardedWrite struct {
 // proxy rejects the write for good, the error is a refusal only if nothing was written.
 func (g *proxyGuard) send(s *servers, w guardedWrite) error {
 	b := g.find(w.body)
-	rejection := cmp.Or[error](b.rejection, proxyRefusal{status: b.status})
-	// The usual case: no look-up is pending, and the write does not count as blocked. So send it.
-	if b.rejection == nil && !b.isFinal(s) {
-		err := w.send()
-		limit, isOver := errors.AsType[overLimit](err)
-		b = g.record(w.body, b, err)
-		if !isOver {
-			return err
-		}
-		// The request is over the proxy's size limit. That is final at once, without the wait for blockedAfter.
-		rejection = proxyRefusal{status: limit.Status, response: limit.Problem}
+	if b.rejection != nil {
+		return g.resolveRejection(s, w, b, b.rejection)
 	}
-	// The proxy rejects the write for good. Find out whether an earlier attempt has passed.
+	if b.isFinal(s) {
+		return g.resolveRejection(s, w, b, proxyRefusal{status: b.status})
+	}
+	err := w.send()
+	b = g.record(w.body, b, err)
+	if limit, isOver := errors.AsType[overLimit](err); isOver { // that is final at once, without the wait for blockedAfter
+		return g.resolveRejection(s, w, b, proxyRefusal{status: limit.Status, response: limit.Problem})
+	}
+	return err
+}
+
+// resolveRejection makes the look-up for a write that a proxy rejects for good, and returns the result of the write.
+func (g *proxyGuard) resolveRejection(s *servers, w guardedWrite, b blockedWrite, rejection error) error {
 	err := w.lookUp(rejection, b.outcomeUnknown)
 	b.rejection = nil
 	switch {
-	case err == nil || errors.As(err, new(proxyRefusal)) || errors.Is(err, ErrCallInDoubt):
-		// A node has responded: the write is stored, or it is not, or a child may still be created. That is the result.
+	case isLookUpResult(err):
 	case !b.outcomeUnknown && isLasting(asProxyResponse(err)):
 		// The proxy rejects the look-up, too. But no attempt can have passed it, so nothing was written.
 		err = rejection
@@ -125,6 +138,12 @@ func (g *proxyGuard) send(s *servers, w guardedWrite) error {
 	return err
 }
 
+// isLookUpResult reports whether a node has responded to a look-up: the write is stored, or it is not, or a child may still be
+// created.
+func isLookUpResult(err error) bool {
+	return err == nil || errors.As(err, new(proxyRefusal)) || errors.Is(err, ErrCallInDoubt)
+}
+
 // find returns what is known about a write, or the zero value. It computes the hash only if some write is tracked.
 func (g *proxyGuard) find(body func() []byte) blockedWrite {
 	g.mu.Lock()
@@ -138,14 +157,7 @@ func (g *proxyGuard) find(body func() []byte) blockedWrite {
 // record updates b with the result of a request, and returns it. The guard tracks the write for as long as its outcome is
 // unknown, or a proxy keeps rejecting it.
 func (g *proxyGuard) record(body func() []byte, b blockedWrite, err error) blockedWrite {
-	// An unknown outcome stays unknown through later failures. Only a success or a refusal resolves it.
-	b.outcomeUnknown = err != nil && !isRefusal(err) && (b.outcomeUnknown || errors.Is(err, ErrOutcomeUnknown))
-	if p := asProxyResponse(err); isLasting(p) && !isRefusal(err) {
-		b.rejections, b.status = cmp.Or(b.rejections, new(streak)), p.Status
-		b.rejections.extend()
-	} else {
-		b.rejections = nil
-	}
+	b.update(err)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
@@ -158,106 +170,6 @@ func (g *proxyGuard) record(body func() []byte, b blockedWrite, err error) block
 		delete(g.writes, sha256.Sum256(body()))
 	}
 	return b
-}
-
-// Appender makes the numbered appends of one producer that repeats each append until it is written or refused. Unlike
-// [Client.Append], it returns [event.ErrTooLarge] if a proxy rejects a batch for good, and a node says that it is not stored.
-// A [Handle] does this by itself. The zero value is ready to use.
-type Appender struct{ proxyGuard proxyGuard }
-
-// Append writes a batch, which must have a producer. If a proxy rejects the batch while an earlier attempt can still arrive,
-// Append stores a small RAW event under the batch's sequence number, so that the attempt fails. It then raises b.Producer.Seq.
-func (a *Appender) Append(ctx context.Context, c *Client, b event.Batch) (Appended, error) {
-	return a.proxyGuard.append(ctx, c, b)
-}
-
-func (g *proxyGuard) append(ctx context.Context, c *Client, b event.Batch) (done Appended, err error) {
-	err = g.send(c.servers, guardedWrite{
-		body: func() []byte { return batchBody(b.Events) },
-		send: func() (err error) { done, err = c.Append(ctx, b); return err },
-		lookUp: func(rejection error, outcomeUnknown bool) (err error) {
-			done, err = lookUpAppend(ctx, c, b, rejection, outcomeUnknown)
-			return err
-		},
-	})
-	return done, err
-}
-
-// fenceEvent is the placeholder that uses up the sequence number of a rejected append.
-const fenceEvent = `{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}`
-
-// lookUpAppend finds out whether a batch is stored. It appends fenceEvent with the batch's producer sequence number. A
-// node checks that number before anything about the offset, so a producer conflict proves that the batch is stored.
-//
-// Usually the append has an impossible expected offset, so it stores nothing. If outcomeUnknown is true, an earlier attempt
-// can still arrive. The append then has no expected offset, so that it stores the fence.
-func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error, outcomeUnknown bool) (Appended, error) {
-	noTail := event.Offset(1<<53 - 1) // no run has this tail, so nothing is written
-	b.Expect, b.Events = &noTail, []event.Event{{Raw: []byte(fenceEvent)}}
-	if outcomeUnknown {
-		b.Expect = nil
-	}
-	_, err := c.Append(ctx, b)
-	switch {
-	case err == nil:
-		// The fence is stored, so the batch is not, and never will be. The producer's next append needs the next number.
-		b.Producer.Seq++
-		fallthrough
-	case errors.Is(err, event.ErrOffsetConflict), errors.Is(err, event.ErrRunEnded):
-		// The number was still free, so the batch is not stored.
-		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, rejection)
-	case !errors.Is(err, event.ErrProducerConflict):
-		// The look-up itself has failed.
-		return Appended{}, err
-	}
-	// The number is used, so the batch is stored. Another append that must fail reveals the run's tail.
-	b.Producer, b.Expect = nil, &noTail
-	_, err = c.Append(ctx, b)
-	if conflict, ok := errors.AsType[*event.OffsetConflict](err); ok {
-		return Appended{Tail: conflict.Tail, Duplicate: true}, nil
-	}
-	if ended, ok := errors.AsType[*event.RunEnded](err); ok {
-		return Appended{Tail: ended.TerminalOffset + 1, Duplicate: true}, nil
-	}
-	return Appended{}, fmt.Errorf("the events are stored, but their tail is unknown: %v", err) // %v, because err is not about them
-}
-
-// ErrCallInDoubt says that a proxy rejects calls for good, and that an earlier attempt can still create their children. Only the
-// end of the run prevents that, so the calls must not count as failed. It comes with [ErrOutcomeUnknown].
-var ErrCallInDoubt = errors.New("an earlier attempt may still create the child")
-
-func unknownCallOutcome(rejection error) error {
-	return fmt.Errorf("%v, but %w: %w", rejection, ErrCallInDoubt, ErrOutcomeUnknown)
-}
-
-// lookUpCalls finds out which of the calls have a child run already. It sends their keys with the JSON value false as input.
-// An input must be an object, so the node creates no child. For a key whose child exists, it ignores the input, and
-// responds with the state of that call.
-func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, outcomeUnknown bool) ([]event.Call, error) {
-	probes := make([]NewCall, len(calls))
-	for i := range calls {
-		probes[i] = NewCall{Key: calls[i].Key, Input: []byte("false")}
-	}
-	states, err := sendCalls(ctx, h, probes)
-	if err != nil {
-		return nil, err
-	}
-	missing := 0
-	for i, c := range states {
-		// A call that has ended without an end time has no child: the node has rejected the invalid input.
-		if c.Ended && c.EndedAt == 0 {
-			states[i].Error = event.CodeTooLarge + ": " + rejection.Error()
-			missing++
-		}
-	}
-	if outcomeUnknown && missing > 0 {
-		// An earlier attempt may still create the missing children, and calls have no fence.
-		return nil, unknownCallOutcome(rejection)
-	}
-	if missing == len(states) {
-		return nil, rejection
-	}
-	return states, nil
 }
 
 // proxyRefusal is the refusal of a proxy: because of its limit, or by its firewall, which counts as a limit.

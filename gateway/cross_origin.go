@@ -33,33 +33,12 @@ func NewSecureServer(h http.Handler, logger *slog.Logger, origins ...Origin) *ht
 // ServeHTTP implements http.Handler.
 func (p *crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	if len(p.origins) > 0 {
-		h.Add("Vary", "Origin")
-	}
-	origins := r.Header["Origin"]
-	for _, o := range origins {
-		if len(p.origins) > 0 && !isOneOf(o, p.origins) {
-			problem := response.ProblemOf(&originRefused{"Origin"})
-			problem.Send(w, r)
-			return
-		}
-	}
-	switch {
-	// The operator has listed the allowed origins, and the request comes from one of them.
-	case len(p.origins) > 0 && len(origins) > 0:
-		response.AllowPages(h, origins[0])
-	// All origins are allowed, but only for the API, and not for the web UI or the manual.
-	case len(p.origins) == 0 && (strings.HasPrefix(r.URL.Path, "/v1") || strings.HasPrefix(r.URL.Path, "/streams")):
-		response.AllowPages(h, "")
-		if len(origins) == 0 && r.Method == http.MethodPost {
-			// No web page has sent this POST, and no cache gives its response to one. So save the bytes of this long header.
-			delete(h, "Access-Control-Expose-Headers")
-		}
-		// With --transition, the node still serves requests without a credential. The mark keeps a page of another site from
-		// reading those responses. Streams are exempt, because a node without access control shows them to all pages, too.
-		if len(origins) > 0 && !isLoopbackOrigin(origins[0]) && !streams.IsPath(r.URL.Path) {
-			r = r.WithContext(access.ForeignPage(r.Context()))
-		}
+	if len(p.origins) == 0 {
+		r = allowAnyOrigin(h, r)
+	} else if !p.allowListedOrigin(h, r) {
+		problem := response.ProblemOf(&originRefused{"Origin"})
+		problem.Send(w, r)
+		return
 	}
 	if r.Method == http.MethodOptions {
 		allowPreflight(h, r)
@@ -67,4 +46,39 @@ func (p *crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.next.ServeHTTP(w, r)
+}
+
+// allowListedOrigin sets the response headers if the operator has listed the allowed origins. It returns false if the request comes
+// from another origin.
+func (p *crossOrigin) allowListedOrigin(h http.Header, r *http.Request) bool {
+	h.Add("Vary", "Origin")
+	origins := r.Header["Origin"]
+	for _, origin := range origins {
+		if !isOneOf(origin, p.origins) {
+			return false
+		}
+	}
+	if len(origins) > 0 {
+		response.AllowPages(h, origins[0])
+	}
+	return true
+}
+
+// allowAnyOrigin opens the API to all origins, but not the web UI or the manual. It returns the request to serve.
+func allowAnyOrigin(h http.Header, r *http.Request) *http.Request {
+	if !strings.HasPrefix(r.URL.Path, "/v1") && !strings.HasPrefix(r.URL.Path, "/streams") {
+		return r
+	}
+	response.AllowPages(h, "")
+	origins := r.Header["Origin"]
+	if len(origins) == 0 && r.Method == http.MethodPost {
+		// No web page has sent this POST, and no cache gives its response to one. So save the bytes of this long header.
+		delete(h, "Access-Control-Expose-Headers")
+	}
+	// With --transition, the node still serves requests without a credential. The mark keeps a page of another site from
+	// reading those responses. Streams are exempt, because a node without access control shows them to all pages, too.
+	if len(origins) > 0 && !isLoopbackOrigin(origins[0]) && !streams.IsPath(r.URL.Path) {
+		return r.WithContext(access.ForeignPage(r.Context()))
+	}
+	return r
 }

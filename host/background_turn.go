@@ -136,13 +136,10 @@ func (s *session) takeNotices() []json.RawMessage {
 // recordBackgroundTurn waits until no other turn is running. Then it writes a run with what the agent sends without a
 // prompt.
 func (h *Host) recordBackgroundTurn(s *session) error {
-	// s.idle holds a token while no turn is running. Taking it keeps other turns out.
-	select {
-	case <-s.idle:
-		defer func() { s.idle <- struct{}{} }()
-	case <-h.ctx.Done():
-		return nil
+	if s.turnLock.lock(h.ctx) != nil {
+		return nil // the host has stopped
 	}
+	defer s.turnLock.unlock()
 	run, err := h.startBackgroundRun(s)
 	if run == nil {
 		return err
@@ -190,7 +187,7 @@ func writeNotices(ctx context.Context, c *client.Client, s *session, id, parent 
 	for _, notice := range notices {
 		events = append(events, translation.NewScribe(id, 1).Update(notice)...)
 	}
-	return writeWhole(ctx, c, id, translation.WholeRun(s.id, id, parent, nil, false, events...))
+	return writeWhole(ctx, c, id, completedRun(s.id, id, parent, nil, events...))
 }
 
 // createBackgroundRun creates a run with a lease. It returns nil if another run has made the thread busy meanwhile.

@@ -170,12 +170,9 @@ func (h *endpoint) closeSession(ctx context.Context, s *session) error {
 	if err := h.cancel(ctx, s); err != nil {
 		return err
 	}
-	// Wait for the end of the turn: s.idle holds a token while no turn is running.
-	select {
-	case <-s.idle:
-		defer func() { s.idle <- struct{}{} }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if err := s.turnLock.lock(ctx); err != nil {
+		return err
 	}
+	defer s.turnLock.unlock()
 	return closeNative(ctx, h.agent.running(), s)
 }

@@ -7,19 +7,19 @@
 //
 // A prompt passes through these files:
 //
-//	http.go, client_messages.go         a client sends a message
-//	prompt.go                           the message becomes a run
-//	turn_prepare.go                     the host closes what earlier runs have left unfinished, and tells the agent
-//	session_restore.go                  the agent loads the session, if necessary, from the record in session_record.go
-//	turn.go                             the agent works, and its updates become events
-//	permission_request.go               the agent requests a permission, which ends the run with an interrupt
-//	permission_response.go              a client's decision begins the next run of the turn
-//	prompt_cancel.go                           a client stops the turn
-//	held_run.go, run_writer.go          the events are written to the log
-//	event_stream.go, event_stream_follower.go  the clients receive the events from the log
+//	http.go, client_messages.go       a client sends a message
+//	prompt.go, run_create.go          the message becomes a run
+//	turn_begin.go, turn_prepare.go    the host waits for the previous turn, and closes what it has left unfinished
+//	session_restore.go                the agent loads the session, if necessary, from the record in session_record.go
+//	turn.go, session_updates.go       the agent works, and its updates become events
+//	permission_request.go             the agent requests a permission, which ends the run with an interrupt
+//	permission_response.go            a client's decision begins the next run of the turn
+//	prompt_cancel.go, turn_stop.go    a client stops the turn; stale_interrupts.go cleans up afterwards
+//	held_run.go, run_writer.go        the events are written to the log
+//	event_stream*.go                  the clients receive the events from the log
 //
-// background_turn.go records what the agent sends between prompts. takeover.go finds runs that no host works on: those
-// of a dead host, and those that other clients have created. thread_runs.go lists the kinds of runs in a session.
+// background_turn.go records what the agent sends between prompts. takeover_watcher.go finds runs that no host works on: those of a
+// dead host, and those that other clients have created. takeover.go continues them. run_kinds.go lists the kinds of runs in a session.
 //
 // # Words
 //

@@ -38,16 +38,9 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	if r != nil {
 		from = f.sendReplay(from, r)
 	}
-	// The end of a run becomes the response to its prompt. If the stream begins inside a run, the reader does not see the run's
-	// start, so the prompt is looked up here. If retention has purged that run, the stream continues without the prompt.
-	request, err := promptRequestAt(f.ctx, f.h.cfg.Client, f.session, from)
-	for ; err != nil; request, err = promptRequestAt(f.ctx, f.h.cfg.Client, f.session, from) {
-		if errors.As(err, new(*event.ThreadPurged)) {
-			break
-		}
-		if isSessionGone(err) || sleep.For(f.ctx, retryPause) != nil {
-			return
-		}
+	request, ok := f.findPrompt(from)
+	if !ok {
+		return
 	}
 	reader := translation.NewReader(string(f.session), f.connection, request)
 	f.read(from, func(record event.ThreadRecord) bool {
@@ -61,41 +54,66 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	})
 }
 
-// sendReplay sends a replay, and returns the position after it. from is the client's position.
-func (f *follower) sendReplay(from event.ThreadCursor, r *replay) event.ThreadCursor {
+// findPrompt returns the prompt to which the end of the current run is the response. A stream that begins inside a run does not see
+// the run's start, which names it. ok is false if the stream must end.
+func (f *follower) findPrompt(at event.ThreadCursor) (prompt *translation.Request, ok bool) {
+	for {
+		prompt, err := promptRequestAt(f.ctx, f.h.cfg.Client, f.session, at)
+		// If retention has purged the run, the stream continues without the prompt.
+		if err == nil || errors.As(err, new(*event.ThreadPurged)) {
+			return prompt, true
+		}
+		if isSessionGone(err) || sleep.For(f.ctx, retryPause) != nil {
+			return nil, false
+		}
+	}
+}
+
+// sendReplay sends a replay to a client that is at position, and returns its new position.
+func (f *follower) sendReplay(position event.ThreadCursor, r *replay) event.ThreadCursor {
 	reader := translation.NewReader(string(f.session), f.connection, nil)
 	interrupt := reader.Question(r.interrupt)
 	if r.whole {
-		f.read(event.ThreadCursor{}, func(record event.ThreadRecord) bool {
-			if compareCursors(record.Cursor, r.until) > 0 {
-				return false
-			}
-			messages := reader.Replay(record.Raw)
-			// The client has not received this event before, so its position moves. A replay leaves out responses, but the client
-			// may still wait for the response to its own prompt. So such a message, which has no method, is added.
-			if compareCursors(record.Cursor, from) > 0 {
-				if from = record.Cursor; messages == nil {
-					if m := reader.Message(record.Raw); m != nil && fieldsOf(m)["method"] == nil {
-						messages = append(messages, m)
-					}
-				}
-			}
-			for _, m := range messages {
-				f.send(delivery{at: from, message: m})
-			}
-			return compareCursors(record.Cursor, r.until) < 0
-		})
+		position = f.sendConversation(reader, position, r.until)
 	}
-	// If the client is still before the end of the replay, the live stream reaches the interrupt later, and it is not sent here.
-	if compareCursors(from, r.until) < 0 {
-		interrupt = nil
+	if isBefore(position, r.until) {
+		interrupt = nil // the live stream reaches it later
 	}
-	f.send(delivery{at: from, message: interrupt, sent: r.sent})
-	return from
+	f.send(delivery{at: position, message: interrupt, sent: r.sent})
+	return position
 }
 
-func compareCursors(a, b event.ThreadCursor) int {
-	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
+// sendConversation sends the thread from its start up to end, and returns the client's new position.
+func (f *follower) sendConversation(reader *translation.Reader, position, end event.ThreadCursor) event.ThreadCursor {
+	f.read(event.ThreadCursor{}, func(record event.ThreadRecord) bool {
+		if isBefore(end, record.Cursor) {
+			return false
+		}
+		messages := reader.Replay(record.Raw)
+		isNewToClient := isBefore(position, record.Cursor)
+		if isNewToClient {
+			position = record.Cursor
+		}
+		// A replay leaves out responses, but the client may still wait for the response to its own prompt.
+		if isNewToClient && messages == nil {
+			if message := reader.Message(record.Raw); isResponse(message) {
+				messages = append(messages, message)
+			}
+		}
+		for _, message := range messages {
+			f.send(delivery{at: position, message: message})
+		}
+		return isBefore(record.Cursor, end)
+	})
+	return position
+}
+
+func isResponse(message json.RawMessage) bool {
+	return message != nil && fieldsOf(message)["method"] == nil
+}
+
+func isBefore(a, b event.ThreadCursor) bool {
+	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset)) < 0
 }
 
 func (f *follower) send(d delivery) bool {
@@ -121,7 +139,8 @@ func (f *follower) read(from event.ThreadCursor, do func(event.ThreadRecord) boo
 			if err != nil {
 				break
 			}
-			if from = record.Cursor; !do(record) {
+			from = record.Cursor
+			if !do(record) {
 				return
 			}
 		}

@@ -47,8 +47,8 @@ func New(cfg Config) (*Host, error) {
 	h.restorer = sessionRestorer{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions, records: h.records}
 	h.handler = (&endpoint{Host: h}).routes()
 	// In the background, take over the runs that have no host, and convert the records of older sessions to the encrypted form.
-	h.tasks.Go(h.recover)
-	h.tasks.Go(h.recoverPeriodically)
+	h.tasks.Go(runWatcher{h}.followChanges)
+	h.tasks.Go(runWatcher{h}.listPeriodically)
 	h.tasks.Go(h.upgradeSessions)
 	h.tasks.Go(func() { // so that the first client need not wait for the agent
 		if _, err := h.agent.ensureRunning(h.ctx); err != nil && h.ctx.Err() == nil {

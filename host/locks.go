@@ -1,5 +1,9 @@
 package host
 
+import "context"
+
+// This file has the two locks of a session that cannot be a [sync.Mutex].
+
 // requestLock is a mutex whose holder sends requests to the cluster. It is a channel, because a goroutine that waits for a
 // [sync.Mutex] stops the virtual time of a test, and the request may need that time.
 type requestLock chan struct{}
@@ -8,3 +12,28 @@ func newRequestLock() requestLock { return make(requestLock, 1) }
 
 func (l requestLock) Lock()   { l <- struct{}{} }
 func (l requestLock) Unlock() { <-l }
+
+// turnLock is held while a turn of a session is running, and by requests that must not overlap with a turn. A caller can give
+// up waiting for it.
+type turnLock struct {
+	free chan struct{} // has a token while nobody holds the lock; receiving the token takes the lock
+}
+
+func newTurnLock() turnLock {
+	l := turnLock{free: make(chan struct{}, 1)}
+	l.unlock()
+	return l
+}
+
+// lock waits for the lock. It fails if ctx ends first.
+func (l turnLock) lock(ctx context.Context) error {
+	select {
+	case <-l.free:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (l turnLock) unlock()      { l.free <- struct{}{} }
+func (l turnLock) isFree() bool { return len(l.free) > 0 }

@@ -3,14 +3,11 @@ package host
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/host/translation"
 )
 
@@ -18,9 +15,7 @@ import (
 // decision creates the next run (permission_response.go), and the agent then gets its response. For the agent, all
 // these runs are one turn.
 //
-// Only one interrupt is open at a time (turn.openRequest). Further requests wait in the session's queue. Three flags of the turn
-// matter here: stopped says that the agent was asked to end the turn, ending that the agent has finished, and done that the turn
-// takes no more runs.
+// Only one interrupt is open at a time (turn.openRequest). Further requests wait in the session's queue.
 
 // permissionRequest is a request of the agent that waits for a decision.
 type permissionRequest struct {
@@ -221,98 +216,4 @@ func (t *turn) signalResumed() {
 	case t.resumed <- struct{}{}:
 	default:
 	}
-}
-
-// cancelInterrupt resumes an open interrupt with "cancelled", because the agent no longer waits for it.
-func (t *turn) cancelInterrupt(q *permissionRequest) {
-	t.mu.Lock()
-	open := t.openRequest == q && !t.done
-	t.mu.Unlock()
-	if !open {
-		return
-	}
-	select {
-	case <-q.stored:
-	case <-t.over.Done():
-		return
-	}
-	if err := t.h.resumeInterrupt(t.over, q.id, "cancelled", nil); err != nil && t.over.Err() == nil {
-		t.h.log.Warn("an interrupt cannot be withdrawn", "interrupt", q.id, "error", err)
-	}
-}
-
-// leave gives up a turn whose session continues elsewhere, so that this host will never get the decision on its interrupt. It
-// stops the agent's work. It also marks the session as not open, so that the agent loads it again before the next turn here.
-func (t *turn) leave() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.stopLocked()
-	t.done = true
-	t.s.setOpen(nil)
-	t.signalResumed()
-}
-
-// withdrawInterrupt finds the run to which the end of a turn is written, if no run was open when the agent responded. err is the
-// error of the agent's response.
-//
-// Usually an interrupt is open then. withdrawInterrupt cancels it, which creates a resuming run, and waits until this turn has
-// got that run. It returns nil if there will be no such run. That is so if the turn was left to another host, or if this host stops.
-// It is also so if the agent's process has ended: the interrupt then stays open, and the next process gets the decision.
-func (t *turn) withdrawInterrupt(err error) *heldRun {
-	for {
-		t.mu.Lock()
-		q, left := t.openRequest, t.done
-		t.ending = true
-		agentDied := errors.Is(err, jsonrpc.ErrClosed) && !t.stopped
-		t.done = t.done || agentDied || t.h.ctx.Err() != nil
-		over := t.done
-		run := t.s.detach()
-		t.mu.Unlock()
-		// The turn was given up before this pass (see leave), so its pending updates belong to no run.
-		if left {
-			t.s.dropPending()
-		}
-		if run != nil || over || q == nil {
-			return run
-		}
-		t.cancelInterrupt(q)
-		select {
-		case <-t.resumed:
-		case <-time.After(time.Second):
-			t.checkInterrupt()
-		case <-t.h.ctx.Done():
-		}
-	}
-}
-
-// checkInterrupt leaves the turn if its interrupt was resumed by a run that this host will not get: one that another host holds,
-// or that has ended already.
-func (t *turn) checkInterrupt() {
-	interrupt := t.openInterrupt()
-	if interrupt == "" {
-		return
-	}
-	state, err := readThreadState(t.over, t.h.cfg.Client, t.s.id)
-	i := slices.IndexFunc(state.Interrupts, func(q event.Interrupt) bool { return q.InterruptID == interrupt })
-	if err != nil || i < 0 || state.Interrupts[i].Status == event.InterruptPending {
-		return
-	}
-	by, err := t.h.cfg.Client.Run(t.over, state.Interrupts[i].ByRunID, viewNow)
-	elsewhere := by.Ended || by.Lease != nil && by.Lease.Holder != t.h.cfg.Name
-	if err == nil && elsewhere && t.openInterrupt() == interrupt {
-		t.leave()
-	}
-}
-
-// cancelledFor reports whether the cluster has cancelled the turn's interrupt in order to start this queued run. The
-// input of such a run has no decision.
-func (t *turn) cancelledFor(run *heldRun) bool {
-	interrupt := t.openInterrupt()
-	if interrupt == "" {
-		return false
-	}
-	state, err := readThreadState(t.over, t.h.cfg.Client, t.s.id)
-	return err == nil && slices.ContainsFunc(state.Interrupts, func(q event.Interrupt) bool {
-		return q.InterruptID == interrupt && q.ByRunID == run.id()
-	})
 }

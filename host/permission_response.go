@@ -5,9 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
@@ -63,16 +60,6 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 		return nil // another client has decided already
 	}
 	return err
-}
-
-// resumingRunID returns the id of the run that continues after an interrupt: <run>+1, then +2, and so on.
-func resumingRunID(interrupted event.RunID) event.RunID {
-	base, count, ok := strings.Cut(string(interrupted), "+")
-	n, err := strconv.Atoi(count)
-	if !ok || err != nil {
-		base, n = string(interrupted), 0
-	}
-	return event.RunID(fmt.Sprintf("%s+%d", base, n+1))
 }
 
 // promptRequestOf returns the prompt that a run executes, or nil if the prompt did not come from a client of this host.

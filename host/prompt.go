@@ -5,9 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,10 +15,7 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file turns a client's session/prompt into a run, and starts the work on it.
-
-// headStart is how long [Host.markEarly] delays its append, so that the creation of the run reaches the log first.
-const headStart = 1500 * time.Microsecond
+// This file turns a client's session/prompt into a run, which run_create.go then creates.
 
 // backgroundTurnMaxWait is how long a prompt waits for the end of a background turn.
 const backgroundTurnMaxWait = 5 * time.Second
@@ -44,16 +38,8 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 	defer h.reserveSession(s)()
 	s.gate.Lock()
 	defer s.gate.Unlock()
-	// Read the session's record and the thread at the same time.
-	var stored record
-	read := make(chan error, 1)
-	go func() {
-		var err error
-		stored, err = h.records.load(ctx, s)
-		read <- err
-	}()
-	state, err := h.prepareThread(ctx, s, id)
-	if err = cmp.Or(<-read, err); err != nil {
+	stored, state, err := h.readForPrompt(ctx, s, id)
+	if err != nil {
 		return err
 	}
 	n := client.NewRun{RunID: id, ThreadID: s.id, OnBusy: "reject"}
@@ -62,15 +48,33 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 		n.ParentRunID = state.newest()
 	}
 	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	// orderly says that the last turn has left no unfinished tool calls, so the host need not read its events again. That is so if
-	// the turn has completed. It is also so after a stop, if the same process of the agent is still running: that process got the
-	// stop, and knows which calls it has cut off.
-	orderly := completesTurn(state.last()) || endsTurn(state.last()) && s.sawLastTurn(h.agent.running())
-	joined, err := h.start(n, task{prompt: prompt, record: &stored, orderly: orderly})
+	job := task{prompt: prompt, record: &stored, orderly: h.endedCleanly(s, state.last())}
+	joined, err := h.start(n, job)
 	if !joined || err != nil {
 		return err
 	}
 	return h.checkSameRequest(ctx, id, n.Input)
+}
+
+// readForPrompt reads the session's record and prepares its thread, both at the same time.
+func (h *endpoint) readForPrompt(ctx context.Context, s *session, id event.RunID) (record, threadState, error) {
+	var stored record
+	loaded := make(chan error, 1)
+	go func() {
+		var err error
+		stored, err = h.records.load(ctx, s)
+		loaded <- err
+	}()
+	state, threadErr := h.prepareThread(ctx, s, id)
+	recordErr := <-loaded
+	return stored, state, cmp.Or(recordErr, threadErr)
+}
+
+// endedCleanly reports whether the last turn has left no unfinished tool calls, so that the host need not read its events again.
+// That is so if the turn has completed. It is also so after a stop, if the same process of the agent is still running: that process
+// got the stop, and knows which calls it has cut off.
+func (h *endpoint) endedCleanly(s *session, last event.Run) bool {
+	return completesTurn(last) || endsTurn(last) && s.sawLastTurn(h.agent.running())
 }
 
 // prepareThread prepares the thread for the run of a prompt, and returns its state. It waits for the end of a
@@ -95,7 +99,7 @@ func (h *endpoint) prepareThread(ctx context.Context, s *session, id event.RunID
 		}
 		return state, &event.ThreadBusy{ActiveRunID: q.RunID}
 	}
-	if err := h.closeStaleInterrupts(ctx, s, state); err != nil {
+	if err := closeStaleInterrupts(ctx, h.cfg.Client, s, state); err != nil {
 		return state, err
 	}
 	return readThreadState(ctx, h.cfg.Client, s.id)
@@ -113,94 +117,4 @@ func (h *endpoint) checkSameRequest(ctx context.Context, id event.RunID, wanted 
 		return &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "another prompt had this request id on this connection; each client needs a connection id of its own"}
 	}
 	return nil
-}
-
-// wrapInput returns an input in the form that it has in RUN_STARTED.
-func wrapInput(in json.RawMessage) json.RawMessage {
-	return append(append([]byte(`{"input":`), in...), '}')
-}
-
-// runID returns the id of the run that executes a request: <thread>.<connection>.<JSON-RPC id>. It is the same when the request is
-// sent again. A string id loses its quotes, unless it looks like a number: the requests 7 and "7" must get different runs.
-func runID(thread event.ThreadID, connection string, request json.RawMessage) event.RunID {
-	id := string(request)
-	var s string
-	if json.Unmarshal(request, &s) == nil {
-		if _, err := strconv.ParseFloat(s, 64); err != nil {
-			id = s
-		}
-	}
-	run := fmt.Sprintf("%s.%s.%s", thread, connection, id)
-	// Use a hash if the id is invalid or too long. 20 bytes stay free for suffixes such as the +1 of a run after an interrupt.
-	if event.CheckID("", run) != nil || len(run) > event.MaxIDBytes-20 {
-		return hashedRun(thread, "", connection+"\x00"+id)
-	}
-	return event.RunID(run)
-}
-
-// start creates a run and works on it. If the run exists already, the same request was sent again, and the
-// client joins the run.
-func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
-	if h.stopping.Load() {
-		return false, errStopped
-	}
-	in, err := translation.InputOf(wrapInput(n.Input))
-	if err != nil {
-		return false, err
-	}
-	entry, free := h.activeRuns.reserve(n.RunID)
-	if !free {
-		return true, entry.wait(h.ctx)
-	}
-	n.Holder, n.LeaseMs, n.TakeoverMs = h.cfg.Name, h.cfg.LeaseMs, &h.cfg.TakeoverMs
-	marked := h.markEarly(n, job)
-	handle, err := h.cfg.Client.Start(h.ctx, n)
-	if errors.Is(err, event.ErrRunEnded) {
-		h.activeRuns.remove(entry, nil)
-		return true, nil
-	}
-	if err != nil {
-		h.activeRuns.remove(entry, err)
-		return false, err
-	}
-	if handle.Epoch().Leases() > 1 { // an earlier host had the run
-		h.spawn(func() { h.resume(entry, handle) })
-		return true, nil
-	}
-	// Remember the cycle, from which markEarly predicts the epoch of the next new run.
-	h.cycle.Store(uint64(handle.Epoch() / event.EpochsPerCycle))
-	run := h.newHeldRun(entry, handle, in)
-	run.marked = marked
-	h.activeRuns.setAcquired(entry, run)
-	h.spawn(func() { h.begin(run, job) })
-	return false, nil
-}
-
-// markEarly saves a commit. Before the agent gets a run's input, the host must write the mark (the event acp.handed), which tells
-// a later host that the agent may have acted. If the agent is ready, markEarly sends this mark directly after the request that
-// creates the run, so that the log writes both together. It must guess the run's first epoch for that. If the append arrives before
-// the creation or has the wrong epoch, it is rejected, and the mark is written later.
-//
-// The returned channel gets the result of the append. It is nil if no mark is sent.
-func (h *Host) markEarly(n client.NewRun, job task) <-chan error {
-	s := h.sessions.get(n.ThreadID)
-	// The agent is not ready if the last turn needs cleaning up, if it must first be told the conversation, if a turn is running,
-	// or if it must first load the session.
-	if !job.orderly || job.record.NeedsHistory {
-		return nil
-	}
-	if isIdle := len(s.idle) > 0; !isIdle || !s.isCurrentIn(h.agent.running(), *job.record, h.cfg.Name) {
-		return nil
-	}
-	marked := make(chan error, 1)
-	first := event.Epoch(h.cycle.Load())*event.EpochsPerCycle + 1
-	h.spawn(func() {
-		time.Sleep(headStart)
-		_, err := h.cfg.Client.Append(h.ctx, event.Batch{
-			Run: n.RunID, Epoch: &first, Producer: &event.Producer{ID: event.ProducerID(n.Holder), Epoch: uint64(first)},
-			Events: []event.Event{translation.Handed(job.record.Native)},
-		})
-		marked <- err
-	})
-	return marked
 }

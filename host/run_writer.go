@@ -139,14 +139,24 @@ func (r *runWriter) next() []event.Event {
 	for len(r.queue) == 0 && !r.ended && r.failed == nil {
 		r.changed.Wait()
 	}
-	// Wait for more events, unless the batch is full, somebody waits in flush, the writer is ending, or the linger time is over.
 	lingered := r.startLinger()
-	for len(r.queue) < event.MaxBatchEvents && r.flushTarget <= r.written && !r.ended && r.failed == nil && !lingered.Load() {
+	for r.mayLinger() && !lingered.Load() {
 		r.changed.Wait()
 	}
 	if r.failed != nil || len(r.queue) == 0 {
 		return nil
 	}
+	return r.takeBatch()
+}
+
+// mayLinger reports whether the waiting events may wait for more. The caller holds r.mu.
+func (r *runWriter) mayLinger() bool {
+	isFull, isAwaited := len(r.queue) >= event.MaxBatchEvents, r.flushTarget > r.written
+	return !isFull && !isAwaited && !r.ended && r.failed == nil
+}
+
+// takeBatch removes as many events from the queue as fit into one append, and at least one. The caller holds r.mu.
+func (r *runWriter) takeBatch() []event.Event {
 	// size counts the JSON array: its two brackets, and a comma for each event.
 	n, size := 0, 2
 	for n < min(len(r.queue), event.MaxBatchEvents) && (n == 0 || size+len(r.queue[n].Raw) < event.MaxBatchBytes-1024) {

@@ -13,12 +13,8 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-const (
-	// loadTimeout is how long the agent can take to load a session. After that, a new session replaces it.
-	loadTimeout = time.Minute
-	// envelopeChars is how many characters of the conversation a new session gets.
-	envelopeChars = 100_000
-)
+// loadTimeout is how long the agent can take to load a session. After that, a new session replaces it.
+const loadTimeout = time.Minute
 
 // sessionRestorer loads sessions into the agent again, after the agent was restarted or the session has moved to
 // another host.
@@ -42,52 +38,36 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 	if p := h.agent.running(); s.isCurrentIn(p, stored, h.cfg.Name) || s.isOpenIn(p) && s.currentTurn() != nil {
 		return p, nil
 	}
-	// Loading needs the session for itself. End a background turn, and wait for the token that s.idle holds while no turn runs.
+	// Loading needs the session for itself, so it ends a background turn and waits for any other turn.
 	defer h.reserveSession(s)()
-	select {
-	case <-s.idle:
-		defer func() { s.idle <- struct{}{} }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if err := s.turnLock.lock(ctx); err != nil {
+		return nil, err
 	}
+	defer s.turnLock.unlock()
 	if stored, err = h.records.load(ctx, s); err != nil { // a turn may have changed it meanwhile
 		return nil, err
 	}
 	return h.restorer.restore(ctx, s, &stored)
 }
 
-// restore opens the session in the agent's current process, and keeps stored up to date. The caller has taken the token
-// from s.idle.
+// restore opens the session in the agent's current process, and keeps stored up to date. The caller holds s.turnLock.
 func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *record) (*process, error) {
 	r.agent.offerLogin(stored.Login)
 	p, err := r.agent.ensureRunning(ctx)
 	if err != nil || s.isCurrentIn(p, *stored, r.name) {
 		return p, err
 	}
-	// Let the agent load its own session. The last prompt serves as a test of whether it still knows the conversation. If it cannot
-	// load the session, it gets a new one.
+	// The last prompt serves as a test of whether the agent still knows the conversation.
 	last, err := lastRequest(ctx, r.client, s.id)
 	if err != nil {
 		return nil, err
 	}
 	s.beginLoading(last.text)
 	defer s.endLoading()
-	remembers, err := r.reload(ctx, p, s, *stored, last)
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
+	p, remembers, err := r.reloadOrReplace(ctx, p, s, *stored, last)
 	if err != nil {
-		r.log.Info("the agent no longer knows the session; a new session gets the conversation", "session", s.id, "error", err)
-		if p, err = r.agent.ensureRunning(ctx); err == nil { // the attempt to load the session may have ended the agent
-			_, err = r.openNative(ctx, p, s, stored.Params)
-		}
-		if err != nil {
-			return nil, err
-		}
-	} else if !remembers {
-		r.log.Info("the agent has loaded the session without the last request; it gets the conversation", "session", s.id)
+		return nil, err
 	}
-	// Record where the session is now. With NeedsHistory, the next prompt brings the agent the conversation as a text.
 	params := stored.Params
 	*stored, err = r.records.change(ctx, s, func(stored *record) {
 		stored.Native, stored.Host, stored.Login = s.nativeID(), r.name, r.agent.currentLogin()
@@ -96,17 +76,38 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 	if err != nil {
 		return nil, err
 	}
-	// Repeat the stored settings (Choices), such as the mode. The updates that they cause are no news. So wait for them while the
-	// session still counts as loading, which drops them.
 	err = r.restoreSettings(ctx, p, s, stored.Choices)
 	if len(stored.Choices) > 0 {
-		s.awaitQuiet(ctx, false)
+		// The updates that the settings cause are no news. They are dropped while the session still counts as loading.
+		s.awaitQuiet(ctx, replayQuiet)
 	}
-	// A rejected mode (errModeLost) is reported only once: the session is open, and the next prompt uses the agent's own mode.
+	// A rejected mode is reported only once: the session is open, and the next prompt uses the agent's own mode.
 	if err == nil || errors.Is(err, errModeLost) {
 		s.setOpen(params)
 	}
 	return p, err
+}
+
+// reloadOrReplace lets the agent load its own session, or create a new one if it cannot. It returns the process that has the
+// session then, and reports whether that process knows the conversation.
+func (r *sessionRestorer) reloadOrReplace(ctx context.Context, p *process, s *session, stored record, last request) (_ *process, remembers bool, err error) {
+	remembers, err = r.reload(ctx, p, s, stored, last)
+	if ctx.Err() != nil {
+		return nil, false, context.Cause(ctx)
+	}
+	if err == nil {
+		if !remembers {
+			r.log.Info("the agent has loaded the session without the last request; it gets the conversation", "session", s.id)
+		}
+		return p, remembers, nil
+	}
+	r.log.Info("the agent no longer knows the session; a new session gets the conversation", "session", s.id, "error", err)
+	p, err = r.agent.ensureRunning(ctx) // the attempt to load the session may have ended the agent
+	if err != nil {
+		return nil, false, err
+	}
+	_, err = r.openNative(ctx, p, s, stored.Params)
+	return p, false, err
 }
 
 // reload lets the agent read the session from its own disk, and reports whether the agent then knows the conversation.
@@ -136,7 +137,7 @@ func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, st
 	if !p.capabilities.Load {
 		return !last.maybeUnsaved && stored.Host == r.name, nil
 	}
-	return s.awaitQuiet(ctx, true), nil
+	return s.awaitQuiet(ctx, replayMaxWait), nil
 }
 
 // closeNative lets a process free the resources of a session, if it has the session open.
@@ -172,55 +173,4 @@ func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session
 		err = &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "the agent responded to session/new without a sessionId"}
 	}
 	return response, err
-}
-
-// withSession returns a request's parameters with the agent's own id for the session.
-func withSession(params json.RawMessage, native string) map[string]json.RawMessage {
-	fields := fieldsOf(params)
-	fields["sessionId"] = encode(native)
-	return fields
-}
-
-// conversation returns the earlier conversation, shortened for an agent that does not know it. It includes the
-// events of the current run only if the agent must continue that run.
-func (r *sessionRestorer) conversation(ctx context.Context, run *heldRun, continuesRun bool) (string, error) {
-	q := client.EnvelopeQuery{Format: "text", MaxChars: envelopeChars, Read: linearizable}
-	// End the conversation at the previous run (Head), so that it does not repeat the new prompt. With a Head, only that run's chain
-	// of parents is read. If the chain is broken, the whole thread is used instead.
-	if !continuesRun {
-		before, whole, err := r.runBefore(ctx, run)
-		if err != nil || before == "" {
-			return "", err
-		}
-		if whole {
-			q.Head = before
-		}
-	}
-	e, err := r.client.Envelope(ctx, run.thread(), q)
-	if err != nil || e.Kept == 0 {
-		return "", err
-	}
-	return e.Text, nil
-}
-
-// runBefore returns the previous run. whole reports whether the chain of parents from there leads to the
-// start of the session. It does not if another client has created a run without its parent.
-func (r *sessionRestorer) runBefore(ctx context.Context, run *heldRun) (before event.RunID, whole bool, err error) {
-	seen := false
-	_, err = runsBack(ctx, r.client, run.thread(), func(other event.Run) bool {
-		if seen {
-			before = other.RunID
-		}
-		seen = seen || other.RunID == run.id()
-		return before != ""
-	})
-	if err != nil || before == "" || before == recordRun(run.thread()) {
-		return "", false, err // there is no earlier conversation
-	}
-	none := 0
-	chain, err := r.client.Thread(ctx, run.thread(), client.ThreadQuery{Head: before, Limit: event.MaxRunLimit, Messages: &none, Read: linearizable})
-	if err != nil {
-		return "", false, err
-	}
-	return before, len(chain.Runs) > 0 && chain.Runs[len(chain.Runs)-1].RunID == recordRun(run.thread()), nil
 }

@@ -21,9 +21,6 @@ const (
 	replayMaxWait = 2 * time.Second
 	// comparedBytes is how much of the last request the host looks for.
 	comparedBytes = 500
-	// markedWithin is how many events of a run are searched for the mark. That is the event acp.handed, which the host writes
-	// before it gives the run's input to the agent.
-	markedWithin = 100
 )
 
 // loading is the state of a session while the host restores it in the agent. What the agent sends meanwhile is in the
@@ -36,7 +33,8 @@ type loading struct {
 // observe records a text of the user that the agent has repeated. The last request can come in several chunks, so the end of the
 // earlier text is kept, and searched together with the new text.
 func (l *loading) observe(text string) {
-	if l.replayed += withoutSpace(text); strings.Contains(l.replayed, l.wanted) {
+	l.replayed += withoutSpace(text)
+	if strings.Contains(l.replayed, l.wanted) {
 		l.wanted = ""
 	}
 	l.replayed = l.replayed[max(0, len(l.replayed)-comparedBytes):]
@@ -57,16 +55,16 @@ func (s *session) endLoading() {
 	s.loading = nil
 }
 
-// awaitQuiet waits until the agent has stopped sending, and reports whether it has repeated the last request. With
-// waitForRequest, it waits longer for that request.
-func (s *session) awaitQuiet(ctx context.Context, waitForRequest bool) (repeated bool) {
+// awaitQuiet waits until the agent has stopped sending, and reports whether it has repeated the last request. Until it
+// has, only a pause of waitForRequest counts as the end.
+func (s *session) awaitQuiet(ctx context.Context, waitForRequest time.Duration) (repeated bool) {
 	for limit := time.After(loadTimeout); ; {
 		s.mu.Lock()
 		repeated = s.loading.wanted == ""
 		s.mu.Unlock()
 		pause := replayQuiet
-		if waitForRequest && !repeated {
-			pause = replayMaxWait
+		if !repeated {
+			pause = waitForRequest
 		}
 		select {
 		case <-s.activity:
@@ -89,22 +87,17 @@ type request struct {
 // lastRequest returns the newest prompt with a text that the agent has got. It skips slash commands, because agents
 // do not store them as they were sent.
 func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (last request, failed error) {
-	_, err := runsBack(ctx, c, thread, func(run event.Run) bool {
-		// Skip the runs that the host has written for itself. Below, also skip those whose input never reached the agent, and those
-		// that only carry a decision on an interrupt. The function returns true to end the search.
+	_, err := runsBack(ctx, c, thread, func(run event.Run) (stop bool) {
 		if hostRunKind(thread, run.RunID) != "" {
 			return false
 		}
 		var reached progress
 		reached, failed = progressOf(ctx, c, run)
-		if !reached.handed || reached.input.Answers() {
+		if !reached.handed || reached.input.Answers() { // the agent got no prompt in this run
 			return failed != nil
 		}
 		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {
-			endedBadly := run.Status == event.StatusFailed || run.Status == event.StatusLost
-			// The agent may have died before it saved the prompt: if it has sent nothing for a run that is still open, or if the
-			// run has failed.
-			last = request{text: text, maybeUnsaved: reached.silent && !run.Ended || endedBadly}
+			last = request{text: text, maybeUnsaved: mayHaveDiedEarly(run, reached)}
 		}
 		return last.text != ""
 	})
@@ -114,23 +107,8 @@ func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (
 	return last, failed
 }
 
-// progress says how far a run has come.
-type progress struct {
-	input  translation.Input
-	handed bool // the agent has got the input
-	silent bool // the agent has sent nothing for it
-}
-
-func progressOf(ctx context.Context, c *client.Client, run event.Run) (reached progress, err error) {
-	page, err := c.Events(ctx, run.RunID, client.EventsQuery{Limit: markedWithin, Read: client.Read{MinOffset: run.Tail}})
-	if err != nil || len(page.Records) == 0 {
-		return reached, err
-	}
-	reached.input, _ = translation.InputOf(page.Records[0].Raw) // an input of another form has no prompt
-	// silent ends up true only if the mark is the last of these events.
-	for _, r := range page.Records[1:] {
-		reached.silent = translation.IsHanded(r.Raw)
-		reached.handed = reached.handed || reached.silent
-	}
-	return reached, nil
+// mayHaveDiedEarly reports whether the agent may have died before it saved the prompt of a run.
+func mayHaveDiedEarly(run event.Run, reached progress) bool {
+	endedBadly := run.Status == event.StatusFailed || run.Status == event.StatusLost
+	return endedBadly || reached.silent && !run.Ended
 }

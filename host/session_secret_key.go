@@ -54,7 +54,7 @@ func (k sessionKey) open(sealed []byte, r *record) error {
 
 // sign returns the signature of a run. It signs only the id, because the input that carries the signature never
 // changes. After the cluster has forgotten the id, the signature also fits a new run with that id. This is harmless:
-// [Host.accept] skips a run without a lease, and a client that can get a lease can read the key, too.
+// [runWatcher.accept] skips a run without a lease, and a client that can get a lease can read the key, too.
 func (k sessionKey) sign(run event.RunID) string {
 	mac := hmac.New(sha256.New, k.derive("run"))
 	mac.Write([]byte(run))

@@ -109,11 +109,8 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	}
 	_, err := h.records.change(h.ctx, s, func(r *record) {
 		for _, c := range changes {
-			// Unsure says that the mode was reported only in the text of a reply, which a model could have made up. Such a text must not
-			// select a mode in which the agent asks for fewer permissions. So only "plan" and "default" are stored. For any other mode,
-			// the stored one is dropped, and a restarted agent uses its own default.
-			if reported.Unsure && c.mode() != "plan" && c.mode() != "default" {
-				r.forgetMode()
+			if reported.Unsure && !isCautiousMode(c.mode()) {
+				r.forgetMode() // a restarted agent uses its own default
 			} else {
 				r.choose(c)
 			}
@@ -121,6 +118,10 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	})
 	return err
 }
+
+// isCautiousMode reports whether a mode may be stored although only the text of a reply has reported it. A model could have made
+// that text up, so it must not select a mode in which the agent asks for fewer permissions.
+func isCautiousMode(mode string) bool { return mode == "plan" || mode == "default" }
 
 // restoreSettings repeats the settings in a process that has just opened the session. It fails only if the agent
 // rejects the mode, because the mode decides what the agent may do without a permission.

@@ -23,6 +23,14 @@ type failure struct {
 
 func (f *failure) Unwrap() error { return f.error }
 
+// failureCode returns the error code of a run for which the agent could not be prepared.
+func failureCode(err error) string {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f.code
+	}
+	return codeAgentUnavailable
+}
+
 const (
 	codeInvalidDecision  = "invalid_answer"
 	codeAgentUnavailable = "agent_unavailable"
@@ -31,19 +39,25 @@ const (
 // errNoPrompt is the error of a run that another client created without a request.
 var errNoPrompt = &failure{"no_prompt", errors.New("the last message in the run's input is not from the user, so there is nothing to answer")}
 
-// prepare makes the agent ready for a run. It returns the prompt for the agent.
+// prepare makes the agent ready for a run. It returns the agent's process and the prompt for it, or nothing if the run
+// has been stopped.
 func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error) {
 	s, ctx := run.session, run.ctx
+	if !job.orderly {
+		if err := recall(h.ctx, h.cfg.Client, run); err != nil {
+			return nil, nil, err
+		}
+	}
+	if ctx.Err() != nil {
+		return nil, nil, nil
+	}
 	prompt, err := promptFor(run, job)
 	if err != nil {
 		return nil, nil, err
 	}
-	stored, ok := s.newestRecord()
-	// job.record is set if the prompt has just read the session's record. The copy in memory is current then.
-	if !ok || job.record == nil {
-		if stored, err = h.records.load(ctx, s); err != nil {
-			return nil, nil, err
-		}
+	stored, err := currentRecord(ctx, h.records, s, job)
+	if err != nil {
+		return nil, nil, err
 	}
 	p, err := h.restorer.restore(ctx, s, &stored)
 	if err != nil {
@@ -52,42 +66,32 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	if err := p.capabilities.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
-	// An agent that has lost the session gets the earlier conversation as a text before the prompt.
 	run.bringsHistory = stored.NeedsHistory
 	if run.bringsHistory {
-		conversation, err := h.restorer.conversation(ctx, run, job.handed)
-		if err != nil {
-			return nil, nil, err
-		}
-		if conversation != "" {
-			prompt = translation.Blocks(prompt, translation.TextBlock(conversation))
-		}
+		prompt, err = withConversation(ctx, h.cfg.Client, run, prompt, job.handed)
 	}
-	return p, prompt, nil
+	return p, prompt, err
+}
+
+// currentRecord returns the session's record. It needs no request if the run's prompt has just read the record.
+func currentRecord(ctx context.Context, all *records, s *session, job task) (record, error) {
+	if cached, ok := s.newestRecord(); ok && job.record != nil {
+		return cached, nil
+	}
+	return all.load(ctx, s)
 }
 
 // promptFor returns the run's own prompt, or a text that lets the agent continue the turn. In both cases the agent
 // learns which calls were cut off.
 func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	var decision json.RawMessage
-	// The run has a decision on an interrupt, but the process that asked is gone. The new process gets the decision as a text.
-	// ErrCancelRequested makes the caller end the run as cancelled.
 	if run.input.Answers() {
-		interrupt, params := run.scribe.Asked()
-		status, payload, ok := run.input.AnswerTo(interrupt)
-		// The decision is not for the last interrupt of the turn. So it belongs to a turn that has ended.
-		if !ok {
-			return nil, client.ErrCancelRequested
-		}
 		var err error
-		if decision, err = translation.Answer(status, payload, params); err != nil {
-			return nil, &failure{codeInvalidDecision, err}
-		}
-		if translation.IsCancelled(decision) {
-			return nil, client.ErrCancelRequested
+		if decision, err = decisionIn(run); err != nil {
+			return nil, err
 		}
 	}
-	// job.handed says that an earlier host has given this input to the agent. It must not be sent a second time.
+	// An input must not be sent twice. And the process that asked for the decision is gone, so the new one gets it as a text.
 	if decision != nil || job.handed {
 		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(decision, !job.handed))), nil
 	}
@@ -103,6 +107,24 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	return prompt, nil
 }
 
+// decisionIn returns the run's decision on the last interrupt of its turn. The error ErrCancelRequested means that the run must
+// end as cancelled.
+func decisionIn(run *heldRun) (json.RawMessage, error) {
+	interrupt, params := run.scribe.Asked()
+	status, payload, ok := run.input.AnswerTo(interrupt)
+	if !ok {
+		return nil, client.ErrCancelRequested // the decision belongs to a turn that has ended
+	}
+	decision, err := translation.Answer(status, payload, params)
+	if err != nil {
+		return nil, &failure{codeInvalidDecision, err}
+	}
+	if translation.IsCancelled(decision) {
+		return nil, client.ErrCancelRequested
+	}
+	return decision, nil
+}
+
 // recall cleans up before a run continues or begins. It reads the events since the last turn that has completed: those of the run
 // itself, of the earlier runs of its turn, and of turns that have failed or were stopped. From them, the run's scribe learns which
 // tool calls have no result. Then recall closes the open messages, and gives each of these calls the result "interrupted".
@@ -112,11 +134,11 @@ func recall(ctx context.Context, c *client.Client, run *heldRun) error {
 	if run.input.Answers() {
 		isEnd = endsTurn
 	}
-	runs, at, err := runsAround(ctx, c, run.thread(), run.id(), isEnd)
+	runs, err := runsAround(ctx, c, run.thread(), run.id(), isEnd)
 	if err != nil {
 		return fmt.Errorf("read the unfinished runs: %w", err)
 	}
-	for _, earlier := range runs[:at+1] {
+	for _, earlier := range runs.through(run.id()) {
 		if !earlier.Ended && earlier.RunID != run.id() {
 			continue // another client works on it
 		}
@@ -124,11 +146,7 @@ func recall(ctx context.Context, c *client.Client, run *heldRun) error {
 			return fmt.Errorf("read the unfinished runs: %w", err)
 		}
 	}
-	// A cancel can reach a run just before the run ends with an interrupt. The user has then stopped the turn, so the run that
-	// resumes this interrupt is cancelled too.
-	if interrupt, _ := run.scribe.Asked(); run.input.Answers() && slices.ContainsFunc(runs, func(r event.Run) bool {
-		return r.CancelRequested && interrupt == interruptID(r.RunID, r.Epoch)
-	}) {
+	if resumesStoppedTurn(run, runs) {
 		run.stop(client.ErrCancelRequested)
 	}
 	if open := run.handle.Run().Open; open != nil {
@@ -136,7 +154,15 @@ func recall(ctx context.Context, c *client.Client, run *heldRun) error {
 			run.writer.add(translation.EndMessage(run.id(), id))
 		}
 	}
-	run.session.flush(run, false) // an agent that has ended during an interrupt may have sent more
+	run.session.flushTo(run) // an agent that has ended during an interrupt may have sent more
 	run.write((*translation.Scribe).Restart)
 	return nil
+}
+
+// resumesStoppedTurn reports whether a cancel has reached an earlier run just before it ended with the interrupt that run resumes.
+func resumesStoppedTurn(run *heldRun, turnRuns runList) bool {
+	interrupt, _ := run.scribe.Asked()
+	return run.input.Answers() && slices.ContainsFunc(turnRuns, func(earlier event.Run) bool {
+		return earlier.CancelRequested && interrupt == interruptID(earlier.RunID, earlier.Epoch)
+	})
 }

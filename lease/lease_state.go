@@ -66,20 +66,29 @@ func (it *leaseItem) change(v *event.LeaseView, now time.Duration) {
 	if it.epoch != was.epoch {
 		it.since, it.probed = now, false
 	}
-	held := it.state == event.LeaseStateHeld
 	// A new epoch, state or duration restarts the lease or the window. A renewal that the view reports can only extend the
 	// lease.
-	switch fresh := it.epoch != was.epoch || it.state != was.state; {
+	held := it.state == event.LeaseStateHeld
+	fresh := it.epoch != was.epoch || it.state != was.state
+	switch {
 	case held && (fresh || it.leaseMs != was.leaseMs):
 		it.leaseEnd = now + ms(it.leaseMs)
 	case held && v.Renewed:
 		it.leaseEnd = max(it.leaseEnd, now+ms(it.leaseMs))
-	case !held && it.windowMs != nil && (fresh || was.windowMs == nil || *was.windowMs != *it.windowMs):
+	case !held && it.restartsWindow(&was, fresh):
 		it.windowEnd = now + ms(*it.windowMs)
 	}
 	if it.cancel && (!was.cancel || it.withinMs != was.withinMs) {
 		it.cancelEnd = now + ms(it.withinMs)
 	}
+}
+
+// restartsWindow reports whether the item has a window that begins now. fresh says that its epoch or state has changed.
+func (it *leaseItem) restartsWindow(was *leaseItem, fresh bool) bool {
+	if it.windowMs == nil {
+		return false
+	}
+	return fresh || was.windowMs == nil || *was.windowMs != *it.windowMs
 }
 
 // renewable reports whether the holder of the current epoch may renew. It may if it holds the lease or if the

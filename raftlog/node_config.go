@@ -159,24 +159,25 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	orDefault(&c.Logger, slog.New(slog.DiscardHandler))
 	c.Logger = c.Logger.With("node", c.NodeID)
-	if len(c.Bootstrap) > 0 {
-		self := false
-		seen := map[string]bool{}
-		for _, m := range c.Bootstrap {
-			if m.ID == "" || m.Raft == "" {
-				return c, errors.New("config: a bootstrap member has no id or no raft address")
-			}
-			if seen[m.ID] {
-				return c, fmt.Errorf("config: bootstrap member %s is listed twice", m.ID)
-			}
-			seen[m.ID] = true
-			self = self || m.ID == c.NodeID
+	return c, checkBootstrap(c.Bootstrap, c.NodeID)
+}
+
+// checkBootstrap checks the members with which a new cluster begins. The list can be empty.
+func checkBootstrap(members []Member, self string) error {
+	seen := map[string]bool{}
+	for _, m := range members {
+		if m.ID == "" || m.Raft == "" {
+			return errors.New("config: a bootstrap member has no id or no raft address")
 		}
-		if !self {
-			return c, fmt.Errorf("config: node %s is not among the bootstrap members", c.NodeID)
+		if seen[m.ID] {
+			return fmt.Errorf("config: bootstrap member %s is listed twice", m.ID)
 		}
+		seen[m.ID] = true
 	}
-	return c, nil
+	if len(members) > 0 && !seen[self] {
+		return fmt.Errorf("config: node %s is not among the bootstrap members", self)
+	}
+	return nil
 }
 
 // disk returns the last reading of the node's disk.

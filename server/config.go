@@ -117,6 +117,15 @@ type Config struct {
 
 // complete checks the configuration and sets the defaults.
 func (c *Config) complete() error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	c.setDefaults()
+	return nil
+}
+
+// check rejects missing values, and values that do not fit together.
+func (c *Config) check() error {
 	// open says that the node has no TLS and no access control, and that nobody has allowed this for other machines.
 	open := c.Security.Folder == nil && !c.Security.Insecure
 	switch {
@@ -133,6 +142,11 @@ func (c *Config) complete() error {
 	case c.DebugAddr != "" && !address.Loopback(c.DebugAddr):
 		return errors.New("server: DebugAddr must be a loopback address")
 	}
+	return nil
+}
+
+// setDefaults fills in the missing values, and builds the logger and the access checker.
+func (c *Config) setDefaults() {
 	c.AdvertiseHTTP, c.AdvertiseRaft = cmp.Or(c.AdvertiseHTTP, c.HTTPAddr), cmp.Or(c.AdvertiseRaft, c.RaftAddr)
 	if c.DiskLowBytes == 0 && c.DiskFullBytes == 0 {
 		c.DiskLowBytes, c.DiskFullBytes = 1<<30, 512<<20
@@ -155,7 +169,6 @@ func (c *Config) complete() error {
 	if s := c.Security; s.Folder != nil {
 		c.access = access.New(access.Config{Roots: s.Folder, NodeOf: s.nodeOf, Transition: s.Transition, NeedsTLS: !s.PlainHTTP, Logger: c.log})
 	}
-	return nil
 }
 
 // spareDisk returns how many bytes new files may have.

@@ -99,8 +99,7 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 			defer free()
 			var err error
 			*outcome, err = replay(ctx, c, Config{Summarize: o.Summarize}, agent, run, free)
-			isGone := errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound)
-			if err != nil && !isGone {
+			if err != nil && !isRunGone(err) {
 				fail(fmt.Errorf("check run %s: %w", run.RunID, err))
 			}
 		})
@@ -110,17 +109,26 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 	if ctx.Err() != nil {
 		return CheckResult{}, context.Cause(ctx)
 	}
-	for _, v := range outcomes {
-		if !v.compared {
-			result.Skipped++
-			continue
-		}
-		result.Checked++
-		if v.diverged.Step != "" {
-			result.Diverged = append(result.Diverged, v.diverged)
-		}
+	for _, outcome := range outcomes {
+		result.count(outcome)
 	}
 	return result, nil
+}
+
+func isRunGone(err error) bool {
+	return errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound)
+}
+
+// count adds the outcome of one run.
+func (r *CheckResult) count(outcome *checkOutcome) {
+	if !outcome.compared {
+		r.Skipped++
+		return
+	}
+	r.Checked++
+	if outcome.diverged.Step != "" {
+		r.Diverged = append(r.Diverged, outcome.diverged)
+	}
 }
 
 func (o CheckOptions) selects(run event.Run) bool {

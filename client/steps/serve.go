@@ -163,8 +163,7 @@ func (s *serving) claimAll(ctx context.Context, begin func(client.ClaimedRun)) e
 	return nil
 }
 
-// claim asks for up to portion runs, and repeats that claim until the cluster responds. If it gives up, it releases the runs
-// that an attempt without a response may have got.
+// claim reserves slots for up to portion runs, and asks the cluster for that many.
 func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, error) {
 	claim := s.newClaim()
 	if s.Summarize != nil {
@@ -175,15 +174,22 @@ func (s *serving) claim(ctx context.Context, portion int) ([]client.ClaimedRun, 
 	if claim.Max, wanted = s.slots.reserve(min(portion, maxClaimed)); claim.Max == 0 {
 		return nil, nil // a run has just taken its slot back
 	}
+	runs, err := s.repeatClaim(ctx, claim, wanted)
+	if err == nil && (ctx.Err() != nil || s.draining()) {
+		// The host has begun to stop while the claim was open.
+		s.release(runs)
+		return nil, nil
+	}
+	return runs, err
+}
+
+// repeatClaim repeats a claim until the cluster responds. If it gives up, it releases the runs that an attempt without a response
+// may have got.
+func (s *serving) repeatClaim(ctx context.Context, claim client.Claim, wanted <-chan struct{}) ([]client.ClaimedRun, error) {
 	unknown := false // an attempt may have got runs
 	for warned := false; ; warned = true {
 		claim.Wait = s.wait()
 		runs, err := s.claimUntil(ctx, claim, wanted)
-		if err == nil && (ctx.Err() != nil || s.draining()) {
-			// The host has begun to stop while the claim was open.
-			s.release(runs)
-			return nil, nil
-		}
 		if err == nil {
 			return runs, nil
 		}

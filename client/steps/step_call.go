@@ -53,11 +53,7 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 		return record{}, err
 	}
 	x.uncountAgent()
-	// Prepare the start record. Ms tells later hosts how long to wait for this call before they report a divergence.
-	begin := record{Begin: t.name(), Late: t.outer.failed.Load(), Once: !t.mayRepeat}
-	if waited := time.Since(t.outer.began); t.outer.continued && waited >= time.Second {
-		begin.Ms = waited.Milliseconds()
-	}
+	begin := t.startRecord()
 	t.inherit()
 	t.resumed = func() {}
 	// resumes is true for a wait that an earlier host has begun, and that has neither ended nor been cancelled.
@@ -83,7 +79,22 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 		// The step has finished in an earlier run. A copy of its outcome has no effect, so it need not wait for anything.
 		return t.adopt(begin, *t.earlierOutcome)
 	}
-	// The step has no outcome, so this is new work. It waits until the agent has repeated the calls of earlier hosts.
+	return t.beginWork(ctx, do, begin, resumes)
+}
+
+// startRecord returns the record that says that the step has begun.
+func (t stepCall) startRecord() record {
+	// Ms tells later hosts how long to wait for this call before they report a divergence.
+	begin := record{Begin: t.name(), Late: t.outer.failed.Load(), Once: !t.mayRepeat}
+	if waited := time.Since(t.outer.began); t.outer.continued && waited >= time.Second {
+		begin.Ms = waited.Milliseconds()
+	}
+	return begin
+}
+
+// beginWork calls do for a step that has no outcome yet. It first waits until the agent has repeated the calls of earlier hosts.
+func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes bool) (record, error) {
+	x := t.outer.execution
 	err := t.checkTimeout()
 	if err == nil {
 		err = t.catchUp(ctx)

@@ -194,10 +194,30 @@ func (a *appender) append(ctx context.Context, batch []eventfile.Entry) (client.
 // explainStop adds to an error what is in the run now, and how to continue. batch has the events of the request that has failed.
 // It is nil if the error comes from reading the input.
 func (a *appender) explainStop(err error, batch []eventfile.Entry) error {
-	var invalid *event.InvalidEvent
-	var broken *eventfile.LineError
 	unknown := errors.Is(err, client.ErrOutcomeUnknown)
-	// If the error is about one event, name the line of the input that has this event.
+	err = withInputLine(err, batch, unknown)
+	hasBadLine := errors.As(err, new(*eventfile.LineError))
+	switch {
+	// The run does not exist, and neither --create nor a RUN_STARTED has created it.
+	case a.events == 0 && errors.Is(err, event.ErrRunNotFound) && !a.cmd.Create:
+		return fmt.Errorf("%w. The first event of a new run must be RUN_STARTED", err)
+	// The cluster may or may not have written the last batch.
+	case unknown:
+		err = fmt.Errorf("%w; before that: %s; lines %d to %d may also be in the run", err, a.summary(), batch[0].Line, batch[len(batch)-1].Line)
+	// The user has resumed with a shared producer from an earlier error message, but another command has taken it since.
+	case errors.As(err, new(*event.ProducerFenced)) && strings.HasPrefix(a.cmd.Producer, sharedPrefix):
+		return fmt.Errorf("%w: a later command has used this producer. To continue, read the end of the run (runlog tail --no-follow), then send the missing events without --producer", err)
+	case a.events == 0:
+		return a.explainNothingWritten(err, hasBadLine)
+	default:
+		err = fmt.Errorf("%w; before that: %s", err, a.summary())
+	}
+	return a.explainHowToContinue(err, batch, unknown, hasBadLine)
+}
+
+// withInputLine names the line of the input in an error that is about one event.
+func withInputLine(err error, batch []eventfile.Entry, unknown bool) error {
+	var invalid *event.InvalidEvent
 	if errors.As(err, &invalid) && invalid.Index < len(batch) && !unknown {
 		err = &eventfile.LineError{Line: batch[invalid.Index].Line, Err: errors.New(invalid.Reason)}
 	}
@@ -205,34 +225,25 @@ func (a *appender) explainStop(err error, batch []eventfile.Entry) error {
 	if errors.As(err, &large) && len(batch) == 1 {
 		err = &eventfile.LineError{Line: batch[0].Line, Err: large}
 	}
+	return err
+}
+
+func (a *appender) explainNothingWritten(err error, hasBadLine bool) error {
+	switch {
+	case a.created:
+		return fmt.Errorf("%w; no event was written, but the run was created. Repeat the command with correct input, or end the run with runlog cancel", err)
+	case hasBadLine:
+		return fmt.Errorf("%w; nothing was written", err)
+	}
+	return err
+}
+
+// explainHowToContinue says how to send the rest to a run that has, or may have, a part of the input.
+func (a *appender) explainHowToContinue(err error, batch []eventfile.Entry, unknown, hasBadLine bool) error {
 	correct := ""
-	if errors.As(err, &broken) {
+	if hasBadLine {
 		correct = "correct the line and "
 	}
-	// First say what was written. The cases that return need no further advice.
-	switch {
-	// The run does not exist, and neither --create nor a RUN_STARTED has created it.
-	case a.events == 0 && errors.Is(err, event.ErrRunNotFound) && !a.cmd.Create:
-		return fmt.Errorf("%w. The first event of a new run must be RUN_STARTED", err)
-	// The user has resumed with a shared producer from an earlier error message, but another command has taken it since.
-	case !unknown && errors.As(err, new(*event.ProducerFenced)) && strings.HasPrefix(a.cmd.Producer, sharedPrefix):
-		return fmt.Errorf("%w: a later command has used this producer. To continue, read the end of the run (runlog tail --no-follow), then send the missing events without --producer", err)
-	// --create has left an empty run.
-	case a.events == 0 && !unknown && a.created:
-		return fmt.Errorf("%w; no event was written, but the run was created. Repeat the command with correct input, or end the run with runlog cancel", err)
-	// Nothing was written, and no line of the input is the cause.
-	case a.events == 0 && !unknown && correct == "":
-		return err
-	// Nothing was written, because a line is invalid.
-	case a.events == 0 && !unknown:
-		return fmt.Errorf("%w; nothing was written", err)
-	// The cluster may or may not have written the last batch.
-	case unknown:
-		err = fmt.Errorf("%w; before that: %s; lines %d to %d may also be in the run", err, a.summary(), batch[0].Line, batch[len(batch)-1].Line)
-	default:
-		err = fmt.Errorf("%w; before that: %s", err, a.summary())
-	}
-	// The run has, or may have, a part of the input. Say how to send the rest.
 	switch {
 	case a.resumable:
 		return fmt.Errorf("%w. To continue, %srepeat the command with --producer %s: events that are already in the run are not written again", err, correct, formatProducer(a.producer))

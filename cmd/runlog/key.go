@@ -42,22 +42,9 @@ type grantFlags struct {
 // grants returns the grants of the flags. A grant is a list of verbs, and the object to which they apply: a prefix, a thread, a run
 // or a stream. The verbs keys, observe, backup and operate apply to the whole cluster, so they get a second grant without an object.
 func (f *grantFlags) grants() ([]event.Grant, error) {
-	object := event.Grant{Prefix: f.Prefix, Thread: event.ThreadID(f.Thread), Run: event.RunID(f.Run), Stream: event.StreamName(f.Stream)}
-	if f.Tenant != "" {
-		if f.Prefix != nil {
-			return nil, cli.UsageError("--tenant and --prefix cannot be used together")
-		}
-		prefix := strings.TrimSuffix(f.Tenant, ":") + ":"
-		object.Prefix = &prefix
-	}
-	if f.Epoch > 0 {
-		object.Epoch = (*event.Epoch)(&f.Epoch)
-	}
-	if f.Runs != "" {
-		var err error
-		if object.Runs, err = fixedRuns(f.Runs); err != nil {
-			return nil, err
-		}
+	object, err := f.object()
+	if err != nil {
+		return nil, err
 	}
 	var whole event.Grant
 	for _, v := range f.May {
@@ -68,12 +55,11 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 		}
 	}
 	var grants []event.Grant
-	limited := object.Prefix != nil || object.Thread != "" || object.Run != "" || object.Stream != "" || object.Epoch != nil || object.Runs != nil
 	switch {
 	case len(object.May) > 0:
 		grants = append(grants, object)
 	// The user has named an object, but no verb applies to it. The key would allow more than the user expects.
-	case limited && len(whole.May) > 0:
+	case isLimitedGrant(object) && len(whole.May) > 0:
 		return nil, cli.UsageError(strings.Join(f.May, ",") + " always applies to the whole cluster: leave out --tenant and the other limits")
 	}
 	if len(whole.May) > 0 {
@@ -83,6 +69,32 @@ func (f *grantFlags) grants() ([]event.Grant, error) {
 		return nil, cli.UsageError("the flags " + err.Error())
 	}
 	return grants, nil
+}
+
+// object returns a grant with the object of the flags, and without verbs.
+func (f *grantFlags) object() (event.Grant, error) {
+	object := event.Grant{Prefix: f.Prefix, Thread: event.ThreadID(f.Thread), Run: event.RunID(f.Run), Stream: event.StreamName(f.Stream)}
+	if f.Tenant != "" {
+		if f.Prefix != nil {
+			return event.Grant{}, cli.UsageError("--tenant and --prefix cannot be used together")
+		}
+		prefix := strings.TrimSuffix(f.Tenant, ":") + ":"
+		object.Prefix = &prefix
+	}
+	if f.Epoch > 0 {
+		object.Epoch = (*event.Epoch)(&f.Epoch)
+	}
+	if f.Runs != "" {
+		var err error
+		if object.Runs, err = fixedRuns(f.Runs); err != nil {
+			return event.Grant{}, err
+		}
+	}
+	return object, nil
+}
+
+func isLimitedGrant(g event.Grant) bool {
+	return g.Prefix != nil || g.Thread != "" || g.Run != "" || g.Stream != "" || g.Epoch != nil || g.Runs != nil
 }
 
 // fixedRuns parses --runs: the values that each run gets which the key creates. It wraps the JSON in a minimal grant, so that

@@ -170,9 +170,15 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err == nil {
 		err = out.failed() // the result is incomplete
 	}
+	if err != nil {
+		return reportCommandError(ctx, t, err)
+	}
+	return exitOK
+}
+
+// reportCommandError prints the error of a command, with advice if there is some, and returns the exit code.
+func reportCommandError(ctx context.Context, t *cli.Terminal, err error) int {
 	switch {
-	case err == nil:
-		return exitOK
 	case errors.Is(err, errReportedUsage):
 		return exitUsage
 	case errors.Is(err, cli.ErrReported): // the command has printed its error

@@ -71,13 +71,20 @@ func (c *runsCmd) check() error {
 	switch {
 	case c.Max < 0:
 		return cli.UsageError("--max must not be negative")
-	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Caller != "" || c.Wait != "" || c.Agent != "" || c.Oldest || c.Within != nil ||
-		len(c.Metadata) > 0 || c.Since != nil || c.Until != nil || c.MinDuration != 0):
+	case c.Watch && c.hasListOnlyFlags():
 		return cli.UsageError("--watch can only be filtered with --prefix, --thread-prefix, --thread and --holder")
 	case !c.Watch && (c.From != nil || c.Edits):
 		return cli.UsageError("--from and --edits need --watch")
 	}
 	return nil
+}
+
+// hasListOnlyFlags reports whether a flag is set that applies to a list of runs, but not to the change feed.
+func (c *runsCmd) hasListOnlyFlags() bool {
+	byState := c.Status != "" || c.Lease != "" || c.Wait != ""
+	byOrigin := c.Parent != "" || c.Caller != "" || c.Agent != ""
+	byTime := c.Within != nil || c.Since != nil || c.Until != nil || c.MinDuration != 0
+	return byState || byOrigin || byTime || len(c.Metadata) > 0 || c.Oldest
 }
 
 func (c *runsCmd) query() event.RunQuery {

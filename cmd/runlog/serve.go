@@ -242,6 +242,10 @@ func (c *serveCmd) checkValues() error {
 	if err := checkNodeID(c.ID); err != nil {
 		return cli.UsageError("--id: " + err.Error())
 	}
+	return cmp.Or(c.checkDurations(), c.checkTracing(), c.checkSizes())
+}
+
+func (c *serveCmd) checkDurations() error {
 	for _, d := range []struct {
 		flag  string
 		value time.Duration
@@ -256,6 +260,10 @@ func (c *serveCmd) checkValues() error {
 			return cli.UsageError(fmt.Sprintf("--%s %s must be at least %s", d.flag, d.value, d.least))
 		}
 	}
+	return nil
+}
+
+func (c *serveCmd) checkTracing() error {
 	if u, err := url.Parse(c.Traces); c.Traces != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		return cli.UsageError("--traces is not an http:// or https:// URL") // the value can have a password
 	}
@@ -265,6 +273,10 @@ func (c *serveCmd) checkValues() error {
 	if c.TraceTexts && !c.TraceRuns {
 		return cli.UsageError("--trace-texts needs --trace-runs")
 	}
+	return nil
+}
+
+func (c *serveCmd) checkSizes() error {
 	const most = 1 << 40 // in MiB; a larger value is probably a number of bytes
 	if limit := c.MemoryLimit; limit != nil && (*limit < 1 || *limit > most) {
 		return cli.UsageError(fmt.Sprintf("--memory-limit %d must be a number of MiB, at least 1", *limit))

@@ -74,21 +74,31 @@ func (c *serveCmd) advertise(ctx context.Context, members []raftlog.Member) erro
 		}
 	}
 	if c.AdvertiseHTTP == "" {
-		c.AdvertiseHTTP = c.HTTP
-		if address.Any(c.HTTP) && own.HTTP != "" && !address.Loopback(own.HTTP) {
-			c.AdvertiseHTTP = own.HTTP
-		}
+		c.AdvertiseHTTP = c.defaultAdvertiseHTTP(own)
 	}
 	if c.AdvertiseRaft == "" {
-		c.AdvertiseRaft = c.Raft
-		// For an address such as 0.0.0.0:5437, take the first better one: from --bootstrap, or else from the stored members.
-		for _, known := range append([]datadir.Member{{ID: c.ID, Raft: own.Raft}}, datadir.ReadCluster(c.Data).Members...) {
-			if address.Any(c.AdvertiseRaft) && known.ID == c.ID && known.Raft != "" {
-				c.AdvertiseRaft = known.Raft
-			}
-		}
+		c.AdvertiseRaft = c.defaultAdvertiseRaft(own)
 	}
 	return checkReach(ctx, c.AdvertiseRaft, raft, others)
+}
+
+func (c *serveCmd) defaultAdvertiseHTTP(own raftlog.Member) string {
+	if address.Any(c.HTTP) && own.HTTP != "" && !address.Loopback(own.HTTP) {
+		return own.HTTP
+	}
+	return c.HTTP
+}
+
+// defaultAdvertiseRaft replaces an address such as 0.0.0.0:5437 by the first better one: from --bootstrap, or else from the stored
+// members.
+func (c *serveCmd) defaultAdvertiseRaft(own raftlog.Member) string {
+	best := c.Raft
+	for _, known := range append([]datadir.Member{{ID: c.ID, Raft: own.Raft}}, datadir.ReadCluster(c.Data).Members...) {
+		if address.Any(best) && known.ID == c.ID && known.Raft != "" {
+			best = known.Raft
+		}
+	}
+	return best
 }
 
 // checkReach returns an error if the nodes cannot reach each other. An address like 127.0.0.1 or 0.0.0.0 leads each

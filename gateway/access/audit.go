@@ -58,15 +58,7 @@ func (a *audit) record(s *session, c *gin.Context, err error) {
 		return
 	}
 	attrs := []any{"route", s.route, "status", status, "from", c.Request.RemoteAddr}
-	if s.caller != nil && s.caller.Key != "" {
-		attrs = append(attrs, "key", s.caller.Key)
-		if s.caller.Subject != "" {
-			attrs = append(attrs, "sub", s.caller.Subject)
-		}
-	}
-	if s.caller != nil && s.caller.Node != "" {
-		attrs = append(attrs, "peer", s.caller.Node)
-	}
+	attrs = appendCallerAttrs(attrs, s)
 	for name, value := range map[string]string{"on": s.target, "code": code} {
 		if value != "" {
 			attrs = append(attrs, name, value)
@@ -79,4 +71,21 @@ func (a *audit) record(s *session, c *gin.Context, err error) {
 		attrs = append(attrs, "reason", reason.Reason)
 	}
 	a.log.Info("access", attrs...)
+}
+
+// appendCallerAttrs appends the log attributes that say who has sent a request.
+func appendCallerAttrs(attrs []any, s *session) []any {
+	if s.caller == nil {
+		return attrs
+	}
+	if s.caller.Key != "" {
+		attrs = append(attrs, "key", s.caller.Key)
+		if s.caller.Subject != "" {
+			attrs = append(attrs, "sub", s.caller.Subject)
+		}
+	}
+	if s.caller.Node != "" {
+		attrs = append(attrs, "peer", s.caller.Node)
+	}
+	return attrs
 }

@@ -316,33 +316,12 @@ const wrongForm = "-"
 // extractCredential returns the request's credential, or "" if there is none. It removes a ticket from the URL, so that
 // no log or response can repeat it.
 func extractCredential(r *http.Request) (string, error) {
-	text, found := "", 0
-	// Most queries need no parsing. One with "%" does, because the name "ticket" can be percent-encoded.
-	if q := r.URL.RawQuery; strings.Contains(q, "ticket") || strings.Contains(q, "%") {
-		var rest []string
-		for part := range strings.SplitSeq(r.URL.RawQuery, "&") {
-			name, value, _ := strings.Cut(part, "=")
-			if plain, err := url.QueryUnescape(name); err == nil && plain == "ticket" {
-				// Only reads accept a ticket in the URL. For other methods, the parameter is removed and ignored.
-				if r.Method == http.MethodGet || r.Method == http.MethodHead {
-					found++
-					text, _ = url.QueryUnescape(value) // a wrong escape is no ticket
-				}
-				continue
-			}
-			rest = append(rest, part)
-		}
-		if query := strings.Join(rest, "&"); query != r.URL.RawQuery {
-			u := *r.URL
-			u.RawQuery = query
-			r.URL, r.RequestURI = &u, u.RequestURI()
-			if event.IsAccessKey(text) {
-				return "", errKeyInURL // whoever logs the URL has the key
-			}
-			if found > 0 && text == "" {
-				text = wrongForm
-			}
-		}
+	text, found := takeTickets(r)
+	if event.IsAccessKey(text) {
+		return "", errKeyInURL // whoever logs the URL has the key
+	}
+	if found > 0 && text == "" {
+		text = wrongForm
 	}
 	for _, value := range r.Header["Authorization"] {
 		found++
@@ -355,6 +334,32 @@ func extractCredential(r *http.Request) (string, error) {
 		return "", response.Invalid("header", "Authorization", "or ticket was sent more than once; a request has one credential")
 	}
 	return text, nil
+}
+
+// takeTickets removes the parameter "ticket" from the URL. It returns its last value, and how often it occurs. Only reads accept a
+// ticket in the URL. For other methods, the parameter is removed and ignored.
+func takeTickets(r *http.Request) (ticket string, count int) {
+	// Most queries need no parsing. One with "%" does, because the name "ticket" can be percent-encoded.
+	if q := r.URL.RawQuery; !strings.Contains(q, "ticket") && !strings.Contains(q, "%") {
+		return "", 0
+	}
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	var rest []string
+	for part := range strings.SplitSeq(r.URL.RawQuery, "&") {
+		name, value, _ := strings.Cut(part, "=")
+		if plain, err := url.QueryUnescape(name); err != nil || plain != "ticket" {
+			rest = append(rest, part)
+		} else if isRead {
+			count++
+			ticket, _ = url.QueryUnescape(value) // a wrong escape is no ticket
+		}
+	}
+	if query := strings.Join(rest, "&"); query != r.URL.RawQuery {
+		u := *r.URL
+		u.RawQuery = query
+		r.URL, r.RequestURI = &u, u.RequestURI()
+	}
+	return ticket, count
 }
 
 // looksLikeCredential reports whether a text claims to be a key or a ticket. During a transition, programs may still send what a

@@ -151,9 +151,20 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 	if o.Err != nil {
 		return nil, o.Err
 	}
+	if err := api.completeIDs(r.Context(), cmd, key, newBranch); err != nil {
+		return nil, err
+	}
+	if started {
+		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, o, cmd, input))
+	}
+	return cmd, err
+}
+
+// completeIDs sets the ids that the request has left open, and the hash of its idempotency key.
+func (api *API) completeIDs(ctx context.Context, cmd *event.CreateRun, key string, newBranch bool) error {
 	if cmd.Run == "" {
-		if err := api.nameRun(r.Context(), cmd, key); err != nil {
-			return nil, err
+		if err := api.nameRun(ctx, cmd, key); err != nil {
+			return err
 		}
 	}
 	if cmd.Thread == "" {
@@ -167,10 +178,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 		// The key includes the holder: the same key with another holder is another request.
 		cmd.Key = event.HashKey("create "+string(cmd.Run)+" "+string(cmd.Holder), key)
 	}
-	if started {
-		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, o, cmd, input))
-	}
-	return cmd, err
+	return nil
 }
 
 // start builds the RUN_STARTED of a request. If its input resumes an interrupt of an independent job, the run gets a parent:

@@ -148,52 +148,12 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			c.Writer.WriteHeader(http.StatusNotModified)
 			return nil
 		}
-		// A host reads its branch up to an offset or a summary. All hosts of a run must get the same history, so a run from before
-		// an upgrade keeps the older kind of transcript.
-		folded := kind
-		if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (at != nil || part.summary.At != "") {
-			folded = hosthistory.Kind(api.Reader.Roster(), &run)
-		}
+		read := projectionRead{kind: kind, head: head, field: field, id: id, run: &run, offset: offset, part: part}
+		read.foldedKind = api.kindToFold(kind, &run, part, at != nil)
 		var b []byte
-		free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-			// With ?atSummary, the projection ends after that summary.
-			offset, err := part.summary.End(ctx, api.Reader, id, offset)
-			if err != nil {
-				return nil, err
-			}
-			branch, release, err := api.fold(ctx, id, folded, offset, part.scope)
-			if err != nil {
-				return nil, err
-			}
-			defer release()
-			// With ?summarized, the newest summary replaces the messages that it covers. If the conversation is still too long, next
-			// says what the host must summarize first. The response then has that instead of the messages.
-			short := part.summary.Of(branch, api.Reader.Roster().HadConversations(run.StartedAt))
-			fold, next := short.Transcript, short.NextSummary(part.summary.Limits)
-			if next != nil {
-				fold = projection.New(kind) // the host needs the messages only after its last summary
-			}
-			// The times of an imported run in the log are those of the import. So its calls also show their recorded time.
-			if kind == projection.KindTools && isImported(&run) {
-				projection.ShowRecorded(fold)
-			}
-			size := fold.Size()
-			if part.suffix() != "" || part.known != nil || part.page.Turns > 0 {
-				size = 0 // the response has only a part, and grows as it is written
-			}
-			b = head(append(make([]byte, 0, size+256), '{'), &run)
-			if next != nil {
-				b = fmt.Appendf(b, `"nextSummary":%s,`, next)
-			}
-			b = response.AppendOffset(append(b, `"offset":`...), offset)
-			b = response.AppendString(append(b, ','), field)
-			if b = append(b, ':'); part.page.Turns == 0 {
-				b = part.append(b, fold)
-			} else if b, err = part.appendPage(b, fold); err != nil {
-				return nil, err
-			}
-			b = part.mark.Apply(append(part.appendBranch(b, &branch), '}'))
-			return b, nil
+		free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+			b, err = api.projectionBody(ctx, read)
+			return b, err
 		})
 		if err != nil {
 			return err
@@ -204,6 +164,76 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		return response.JSON(c, http.StatusOK, b)
 	}
+}
+
+// projectionRead is one request for a projection.
+type projectionRead struct {
+	kind       projection.Kind
+	foldedKind projection.Kind                 // see kindToFold
+	head       func([]byte, *event.Run) []byte // writes the first fields of the response
+	field      string                          // the name under which the projection follows
+
+	id     event.RunID
+	run    *event.Run
+	offset event.Offset
+	part   selection
+}
+
+// kindToFold returns the kind of fold that serves a request. A host reads its branch up to an offset or a summary. All hosts of a
+// run must get the same history, so a run from before an upgrade keeps the older kind of transcript.
+func (api *API) kindToFold(kind projection.Kind, run *event.Run, part selection, hasOffset bool) projection.Kind {
+	if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (hasOffset || part.summary.At != "") {
+		return hosthistory.Kind(api.Reader.Roster(), run)
+	}
+	return kind
+}
+
+// projectionBody folds the events, and returns the body of the response.
+func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte, error) {
+	part := read.part
+	// With ?atSummary, the projection ends after that summary.
+	offset, err := part.summary.End(ctx, api.Reader, read.id, read.offset)
+	if err != nil {
+		return nil, err
+	}
+	branch, release, err := api.fold(ctx, read.id, read.foldedKind, offset, part.scope)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	// With ?summarized, the newest summary replaces the messages that it covers. If the conversation is still too long, next
+	// says what the host must summarize first. The response then has that instead of the messages.
+	short := part.summary.Of(branch, api.Reader.Roster().HadConversations(read.run.StartedAt))
+	fold, next := short.Transcript, short.NextSummary(part.summary.Limits)
+	if next != nil {
+		fold = projection.New(read.kind) // the host needs the messages only after its last summary
+	}
+	// The times of an imported run in the log are those of the import. So its calls also show their recorded time.
+	if read.kind == projection.KindTools && isImported(read.run) {
+		projection.ShowRecorded(fold)
+	}
+	b := read.head(append(make([]byte, 0, part.expectedSize(fold)+256), '{'), read.run)
+	if next != nil {
+		b = fmt.Appendf(b, `"nextSummary":%s,`, next)
+	}
+	b = response.AppendOffset(append(b, `"offset":`...), offset)
+	b = response.AppendString(append(b, ','), read.field)
+	b = append(b, ':')
+	if part.page.Turns == 0 {
+		b = part.append(b, fold)
+	} else if b, err = part.appendPage(b, fold); err != nil {
+		return nil, err
+	}
+	return part.mark.Apply(append(part.appendBranch(b, &branch), '}')), nil
+}
+
+// expectedSize returns how many bytes to reserve for the projection's value.
+func (part selection) expectedSize(fold projection.Fold) int {
+	size := fold.Size()
+	if part.suffix() != "" || part.known != nil || part.page.Turns > 0 {
+		return 0 // the response has only a part, and grows as it is written
+	}
+	return size
 }
 
 func isImported(run *event.Run) bool {

@@ -82,18 +82,23 @@ func (api *API) retryRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	return api.respondWithRun(c, res, reportOfRetry(planned, stored, kept, errNotWriter == nil))
+}
+
+// reportOfRetry describes the stored retry. kept has the steps whose failures the planned one keeps.
+func reportOfRetry(planned, stored event.RetryNote, kept []string, isWriter bool) retryReport {
 	report := retryReport{PassedRunIDs: stored.Passed}
 	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
 	switch {
 	// There is nothing to report, or kept was computed for other options than the existing retry has.
 	case len(kept) == 0, hasOtherPlan:
 	// This caller may learn only the number of the steps.
-	case errNotWriter != nil:
+	case !isWriter:
 		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(kept)}
 	default:
 		report.KeptFailures = event.FirstSteps(kept)
 	}
-	return api.respondWithRun(c, res, report)
+	return report
 }
 
 // maxFromBytes limits the name of the step from which a retry begins.

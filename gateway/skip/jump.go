@@ -78,9 +78,7 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 		if !idle {
 			continue
 		}
-		// All runs seem idle. But only a second round without a change proves that no run has changed while the first one went through
-		// the list. If hosts hold runs, that round must also begin hostDelay after the last change, so that they know of it.
-		if roundBegan.After(lastAt) && (len(now.held) == 0 || roundBegan.Sub(lastAt) >= hostDelay) {
+		if provesIdle(now, roundBegan, lastAt) {
 			return nil, nil
 		}
 		if len(now.held) > 0 {
@@ -90,6 +88,13 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 		}
 	}
 	return working, nil
+}
+
+// provesIdle reports whether a round in which all runs seemed idle is proof of that. Only a second round without a change shows that
+// no run has changed while the first one went through the list. If hosts hold runs, that round must also begin hostDelay after the
+// last change, so that they know of it.
+func provesIdle(now activity, roundBegan, lastChange time.Time) bool {
+	return roundBegan.After(lastChange) && (len(now.held) == 0 || roundBegan.Sub(lastChange) >= hostDelay)
 }
 
 // working returns the runs whose hosts have not said in this round that they only wait.

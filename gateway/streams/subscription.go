@@ -114,31 +114,38 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 	if err := names.OfSubscription(method, action).Check(c); err != nil {
 		return badControl(err.Error())
 	}
-	switch {
-	case action == "" && method == http.MethodPut:
+	if len(path) == 2 && path[0] == "streams" && method == http.MethodDelete {
+		return api.removeStream(c, id, path[1])
+	}
+	switch method + " /" + action {
+	case "PUT /":
 		return api.subscribe(c, id)
-	case action == "" && method == http.MethodGet:
+	case "GET /":
 		return api.getSubscription(c, id)
-	case action == "" && method == http.MethodDelete:
+	case "DELETE /":
 		return api.writeNoContent(c, event.Unsubscribe{ID: id})
-	case action == "streams" && method == http.MethodPost:
+	case "POST /streams":
 		return api.addStreams(c, id)
-	case len(path) == 2 && path[0] == "streams" && method == http.MethodDelete:
-		name, err := url.PathUnescape(path[1])
-		if err != nil {
-			return badControl("the stream's name is not percent-encoded correctly")
-		}
-		return api.writeNoContent(c, &event.LinkStreams{ID: id, Remove: []event.StreamName{relative(name)}})
-	case action == "claim" && method == http.MethodPost:
+	case "POST /claim":
 		return api.wakes.claim(c, id)
-	case (action == "ack" || action == "callback") && method == http.MethodPost:
+	case "POST /ack", "POST /callback":
 		return api.wakes.ack(c, id, action)
-	case action == "release" && method == http.MethodPost:
+	case "POST /release":
 		return api.wakes.release(c, id)
-	case action == "" || action == "streams" || action == "claim" || action == "ack" || action == "callback" || action == "release":
+	}
+	switch action {
+	case "", "streams", "claim", "ack", "callback", "release":
 		return response.ErrNoMethod
 	}
 	return response.ErrNoRoute
+}
+
+func (api *subscriptionAPI) removeStream(c *gin.Context, id event.SubscriptionID, escapedName string) error {
+	name, err := url.PathUnescape(escapedName)
+	if err != nil {
+		return badControl("the stream's name is not percent-encoded correctly")
+	}
+	return api.writeNoContent(c, &event.LinkStreams{ID: id, Remove: []event.StreamName{relative(name)}})
 }
 
 // writeNoContent proposes a command and responds without a body.

@@ -83,70 +83,99 @@ func (api *API) getEvents(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	as := request.AcceptedForm(c.Request.Header)
-	q := request.NewQuery(c.Request)
-	sel := selection{run: id, from: cursorOf(q), limit: q.Count("limit", 0, 1, maxPageEvents), fresh: replica.FreshnessOf(q)}
-	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
-	follow, envelope := q.Flag("live", true), q.Flag("envelope", false)
-	// With ?join=snapshot, the reader gets a snapshot of the messages and the state instead of the earlier events.
-	join := q.OneOf("join", "", "snapshot") != ""
-	scope := q.Scope(event.ScopeThread)
-	// With ?attachmentMark, the reader gets this placeholder and a digest instead of each attached file.
-	mark := attachment.MarkOf(q, api.Reader.Roster)
-	if q.Has("attachmentMark") && as != request.FormSSE {
-		q.Fail("attachmentMark", "needs Accept: text/event-stream")
-	}
-	if join && as != request.FormSSE {
-		q.Fail("join", "needs Accept: text/event-stream")
-	}
-	if join && (q.Has("from") || q.Has("after")) {
-		q.Fail("join", "begins at the tail, so it cannot be used together with from or after")
-	}
-	if sel.withoutRecords = !q.Flag("records", true); sel.withoutRecords && as != request.FormJSON {
-		q.Fail("records", "can only be false for a JSON page")
-	}
-	resumed := false
-	if as == request.FormSSE && q.Err == nil {
-		// A browser reconnects with its first URL. So the Last-Event-ID header replaces from, after and join:
-		// the client already has the snapshot.
-		resumed = q.Resume(c.Request.Header, &sel.from)
-	}
-	if q.Err != nil {
-		return q.Err
+	req, err := api.parseEventsRequest(c, id)
+	if err != nil {
+		return err
 	}
 	// This snapshot has the messages of earlier runs, too, so a grant for the one run is not enough.
-	if join && scope != event.ScopeRun {
+	if req.join && req.scope != event.ScopeRun {
 		if err := access.Of(c.Request.Context()).ThreadOf(c.Request.Context(), event.MayRead, id); err != nil {
 			return err
 		}
 	}
-	if as == request.FormJSON {
-		if sel.limit == 0 {
-			sel.limit = defaultPageEvents
-		}
-		return api.page(c, sel, wait)
+	if req.form != request.FormJSON {
+		return api.newTail(c, req).serve()
 	}
-	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: as == request.FormSSE, Finite: !follow}, api: api, sel: sel, frame: frameSSE}
-	// The reader fetches the files from a route of the thread. If it may not read the thread, the files stay in the events.
-	if ctx := c.Request.Context(); mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, id) == nil {
-		t.Filter = mark.Filter()
+	if req.sel.limit == 0 {
+		req.sel.limit = defaultPageEvents
 	}
+	return api.page(c, req.sel, req.wait)
+}
+
+// eventsRequest is a request for the events of a run.
+type eventsRequest struct {
+	form     request.Form
+	sel      selection
+	wait     time.Duration   // how long a JSON page may wait for events
+	live     bool            // a stream continues with new events
+	envelope bool            // each event is wrapped in an envelope
+	join     bool            // the reader gets a snapshot of the messages and the state instead of the earlier events
+	scope    event.Scope     // of that snapshot
+	mark     attachment.Mark // if set, this placeholder and a digest replace each attached file
+	resumed  bool            // a browser reconnects with Last-Event-ID
+}
+
+func (api *API) parseEventsRequest(c *gin.Context, id event.RunID) (eventsRequest, error) {
+	req := eventsRequest{form: request.AcceptedForm(c.Request.Header)}
+	q := request.NewQuery(c.Request)
+	req.sel = selection{run: id, from: cursorOf(q), limit: q.Count("limit", 0, 1, maxPageEvents), fresh: replica.FreshnessOf(q)}
+	req.wait = time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
+	req.live, req.envelope = q.Flag("live", true), q.Flag("envelope", false)
+	req.join = q.OneOf("join", "", "snapshot") != ""
+	req.scope = q.Scope(event.ScopeThread)
+	req.mark = attachment.MarkOf(q, api.Reader.Roster)
+	if q.Has("attachmentMark") && req.form != request.FormSSE {
+		q.Fail("attachmentMark", "needs Accept: text/event-stream")
+	}
+	if req.join && req.form != request.FormSSE {
+		q.Fail("join", "needs Accept: text/event-stream")
+	}
+	if req.join && (q.Has("from") || q.Has("after")) {
+		q.Fail("join", "begins at the tail, so it cannot be used together with from or after")
+	}
+	req.sel.withoutRecords = !q.Flag("records", true)
+	if req.sel.withoutRecords && req.form != request.FormJSON {
+		q.Fail("records", "can only be false for a JSON page")
+	}
+	if req.form == request.FormSSE && q.Err == nil {
+		// A browser reconnects with its first URL. So the Last-Event-ID header replaces from, after and join:
+		// the client already has the snapshot.
+		req.resumed = q.Resume(c.Request.Header, &req.sel.from)
+	}
+	if q.Err != nil {
+		return eventsRequest{}, q.Err
+	}
+	return req, nil
+}
+
+// framing returns how a stream writes each event.
+func (req eventsRequest) framing() framer {
 	switch {
-	case as == request.FormNDJSON && envelope:
-		t.frame = frameEnvelope
-	case as == request.FormNDJSON:
-		t.frame = frameNDJSON
-	case envelope && !join:
-		t.frame = frameSSEEnvelope
+	case req.form == request.FormNDJSON && req.envelope:
+		return frameEnvelope
+	case req.form == request.FormNDJSON:
+		return frameNDJSON
+	case req.envelope && !req.join:
+		return frameSSEEnvelope
+	}
+	return frameSSE
+}
+
+// newTail returns the tail that streams the response to a request.
+func (api *API) newTail(c *gin.Context, req eventsRequest) *tail {
+	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: req.form == request.FormSSE, Finite: !req.live}, api: api, sel: req.sel, frame: req.framing()}
+	// The reader fetches the files from a route of the thread. If it may not read the thread, the files stay in the events.
+	if ctx := c.Request.Context(); req.mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, req.sel.run) == nil {
+		t.Filter = req.mark.Filter()
 	}
 	switch {
 	// The reader reconnects, and has its snapshot already. Its further events must still fit that snapshot.
-	case join && resumed:
-		t.joined = &scope
-	case join:
-		t.join = &scope
+	case req.join && req.resumed:
+		t.joined = new(req.scope)
+	case req.join:
+		t.join = new(req.scope)
 	}
-	return t.serve()
+	return t
 }
 
 // PageLimit reads how many events a JSON page may have.

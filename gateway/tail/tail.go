@@ -73,11 +73,15 @@ func (t *tail) run(ctx context.Context) error {
 	if t.C.Request.Method == http.MethodHead {
 		return nil // a HEAD request has no body to wait for
 	}
+	return t.sendEvents(ctx)
+}
+
+// sendEvents writes the body of the response. At first, this goroutine reads and writes by itself. When it waits at the end of the
+// run together with other tails, and its connection allows direct writes, the run's fan-out takes over, in receive.
+func (t *tail) sendEvents(ctx context.Context) error {
 	defer t.leaveBuffer()
-	// At first, this goroutine reads and writes by itself. When it waits at the end of the run together with other tails, and
-	// its connection allows direct writes, the loop ends. The run's fan-out then takes over, in receive.
 	var direct *flow.Direct
-	err = t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
+	err := t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
 		next, err := t.step(ctx)
 		if next == flow.Wait && !t.Finite && t.buffer != nil && t.buffer.shared() {
 			if direct = t.Direct(); direct != nil {

@@ -33,7 +33,7 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 			c.merge(u)
 		}
 	}
-	switch c := s.recalled(e.ToolCallID); {
+	switch {
 	case e.Type == "RUN_STARTED":
 		var in Input
 		_ = json.Unmarshal(e.Input, &in) // a run without input resumes nothing
@@ -46,13 +46,23 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 		s.Answered(s.lastInterrupt.decision)
 	case e.Type == "RUN_FINISHED", e.Type == "RUN_ERROR":
 		s.recallEnd(e)
-	case c == nil:
-		// The remaining cases are about a tool call that has no result yet.
-	case e.Type == "TOOL_CALL_ARGS":
+	default:
+		s.recallCallProgress(e)
+	}
+}
+
+// recallCallProgress applies an event to its tool call, if that call has no result yet.
+func (s *Scribe) recallCallProgress(e loggedEvent) {
+	c := s.recalled(e.ToolCallID)
+	if c == nil {
+		return
+	}
+	switch e.Type {
+	case "TOOL_CALL_ARGS":
 		c.loggedInput += text(e.Delta)
-	case e.Type == "TOOL_CALL_END":
+	case "TOOL_CALL_END":
 		c.open = false
-	case e.Type == "TOOL_CALL_RESULT":
+	case "TOOL_CALL_RESULT":
 		c.result, c.final = e.MessageID, true
 		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
 		if e.Metadata.Interrupted {

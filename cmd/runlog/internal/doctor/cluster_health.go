@@ -29,40 +29,45 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 	}
 	hashes := map[string]bool{}
 	for _, n := range c.Nodes {
-		subject := "node " + n.ID
-		switch {
-		case n.Role == "unreachable" && n.ID != starting:
-			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not respond to the other nodes at %s", n.Raft)
-		// A stranger has the id of a member, but another data directory, as after the loss of a disk.
-		case n.Role == "stranger":
-			next := "check its --data. If the right directory is lost: runlog cluster remove " + n.ID + ", then start it with --join"
-			if c.Leader == "" {
-				next += ". If a majority of the directories is lost, copy the remaining one as a backup. Then runlog cluster recover continues with it, and can lose the last writes"
-			}
-			r.add(Problem, subject, next, "responds with another data directory than the cluster knows")
-		}
-		// AdvertisedRaft is set only if the node's flags give another Raft address than the stored one.
-		if n.AdvertisedRaft != "" && len(c.Nodes) > 1 {
-			// That is only a warning, because both can work, as a name and its IP address do. If the stored address does not work, the
-			// views of the other nodes show a problem.
-			otherAddress(r, Warning, n.ID, n.Raft, n.AdvertisedRaft)
-		}
-		if n.HoldsLevel {
-			r.add(Warning, subject, "to finish an upgrade, restart it without --hold-level", "holds the cluster at level %d", c.Level)
-		}
+		checkMember(r, c, n, outage, starting)
 		if n.StateHash != "" {
 			hashes[n.StateHash] = true
-		}
-		if len(c.Nodes) > 1 && everywhere(n.Raft) {
-			r.add(Problem, subject, "start it with --advertise-raft HOST:PORT and --join URL", "its address for the other nodes is %s, which leads every machine to itself", n.Raft)
-		}
-		if everywhere(n.HTTP) {
-			r.add(Warning, subject, "start it with --advertise-http HOST:PORT", "its address for clients is %s, which leads every machine to itself", n.HTTP)
 		}
 	}
 	quorum(r, c)
 	if len(hashes) > 1 {
 		r.add(Problem, "state", "runlog cluster status", "the states of the nodes differ at entry %d", c.ComparedIndex)
+	}
+}
+
+// checkMember checks one node as the cluster describes it. outage is the level for a node that does not respond.
+func checkMember(r *Report, c *client.Cluster, n client.ClusterNode, outage Level, starting string) {
+	subject := "node " + n.ID
+	switch {
+	case n.Role == "unreachable" && n.ID != starting:
+		r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not respond to the other nodes at %s", n.Raft)
+	// A stranger has the id of a member, but another data directory, as after the loss of a disk.
+	case n.Role == "stranger":
+		next := "check its --data. If the right directory is lost: runlog cluster remove " + n.ID + ", then start it with --join"
+		if c.Leader == "" {
+			next += ". If a majority of the directories is lost, copy the remaining one as a backup. Then runlog cluster recover continues with it, and can lose the last writes"
+		}
+		r.add(Problem, subject, next, "responds with another data directory than the cluster knows")
+	}
+	// AdvertisedRaft is set only if the node's flags give another Raft address than the stored one.
+	if n.AdvertisedRaft != "" && len(c.Nodes) > 1 {
+		// That is only a warning, because both can work, as a name and its IP address do. If the stored address does not work, the
+		// views of the other nodes show a problem.
+		otherAddress(r, Warning, n.ID, n.Raft, n.AdvertisedRaft)
+	}
+	if n.HoldsLevel {
+		r.add(Warning, subject, "to finish an upgrade, restart it without --hold-level", "holds the cluster at level %d", c.Level)
+	}
+	if len(c.Nodes) > 1 && everywhere(n.Raft) {
+		r.add(Problem, subject, "start it with --advertise-raft HOST:PORT and --join URL", "its address for the other nodes is %s, which leads every machine to itself", n.Raft)
+	}
+	if everywhere(n.HTTP) {
+		r.add(Warning, subject, "start it with --advertise-http HOST:PORT", "its address for clients is %s, which leads every machine to itself", n.HTTP)
 	}
 }
 

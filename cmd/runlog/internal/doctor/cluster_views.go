@@ -49,13 +49,17 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 	case best.Leader != "" && id != "" && memberIDs(view) != memberIDs(best):
 		r.add(level, v.Server, "if this stays, the nodes began with different --bootstrap lists: runlog cluster remove "+id+", then start it on an empty directory with --join",
 			"this node has the members %s, but the leader has %s", memberIDs(view), memberIDs(best))
-	// Look for a broken connection between two nodes: this node cannot reach a member that works according to best. A "stranger" is
-	// a member that responds with another data directory than the cluster knows.
 	case best.Leader != "":
-		for _, n := range view.Nodes {
-			if there, ok := census.Member(best, n.ID); ok && n.Role == "unreachable" && there.Role != "unreachable" && there.Role != "stranger" {
-				r.add(level, v.Server, "check the firewall, and the --raft and --advertise-raft of "+n.ID, "this node cannot reach node %s at %s", n.ID, n.Raft)
-			}
+		reportBrokenConnections(r, v, best, level)
+	}
+}
+
+// reportBrokenConnections reports the members that one node cannot reach, although they work according to best. A "stranger" is a
+// member that responds with another data directory than the cluster knows.
+func reportBrokenConnections(r *Report, v client.ClusterView, best *client.Cluster, level Level) {
+	for _, n := range v.Cluster.Nodes {
+		if there, ok := census.Member(best, n.ID); ok && n.Role == "unreachable" && there.Role != "unreachable" && there.Role != "stranger" {
+			r.add(level, v.Server, "check the firewall, and the --raft and --advertise-raft of "+n.ID, "this node cannot reach node %s at %s", n.ID, n.Raft)
 		}
 	}
 }

@@ -78,8 +78,17 @@ func Self(ctx context.Context, r *Report, self raftlog.Greeting, members []datad
 }
 
 // reportPeer reports the result of the handshake with one member. theirs is that member's response, and self is what this node
-// has sent. The cases with an error come first.
+// has sent.
 func reportPeer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, self raftlog.Greeting, silence Level) {
+	if err != nil {
+		reportFailedHandshake(r, m, err, silence)
+	} else {
+		reportHandshake(r, m, theirs, self)
+	}
+}
+
+// reportFailedHandshake explains why a member has not responded. silence is the level for a member that cannot be reached.
+func reportFailedHandshake(r *Report, m datadir.Member, err error, silence Level) {
 	subject := "node " + m.ID
 	host, port, _ := net.SplitHostPort(m.Raft)
 	var unknown *net.DNSError
@@ -95,12 +104,19 @@ func reportPeer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error,
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.CertificateInvalidError)), errors.As(err, new(x509.HostnameError)):
 		r.add(Problem, subject, "runlog secure pki, then copy the folder of each node to it again", "this node does not trust the one at %s: %v", m.Raft, err)
 	// The network works, but the bytes are no handshake. It may be an HTTP port.
-	case err != nil && !errors.As(err, new(net.Error)):
+	case !errors.As(err, new(net.Error)):
 		r.add(Problem, subject, "correct the address of "+m.ID+": in --bootstrap, its Raft address comes before its HTTP address",
 			"the program at %s does not respond like a node: %v", m.Raft, err)
 	// Any other error of the network, such as a timeout.
-	case err != nil:
+	default:
 		r.add(silence, subject, "nc -vz "+host+" "+port, "no node responds at %s. Is a firewall between the machines? %v", m.Raft, err)
+	}
+}
+
+// reportHandshake compares the response of a member with what this node has sent.
+func reportHandshake(r *Report, m datadir.Member, theirs, self raftlog.Greeting) {
+	subject := "node " + m.ID
+	switch {
 	case theirs.NodeID != m.ID:
 		r.add(Problem, subject, "correct the address in --bootstrap, or run: runlog cluster add "+m.ID, "the node at %s is %s, not %s", m.Raft, theirs.NodeID, m.ID)
 	// Stranger: the peer knows this node's id with another data directory, as after the loss of a disk.

@@ -187,52 +187,70 @@ func (s *layoutBuilder) trackSubjects(e eventfile.Entry) {
 
 // complete gives a run to the events that do not show theirs. It fails if that would be a guess.
 func (l *layout) complete() error {
-	var (
-		open    []*runExtent // in the order of their starts
-		ended   *runExtent   // the run that ended last
-		mixed   bool         // since runs began to overlap, one of them has written while a later one was open
-		unclear error        // about the first event of this overlap that does not show its run
-	)
+	var runs openRuns
 	for at := range l.events {
-		p := &l.events[at]
-		if p.run != nil && p.run.first == at {
-			// A run without an end is over if nothing more of it is known.
-			open = append(slices.DeleteFunc(open, func(run *runExtent) bool { return run.last < at }), p.run)
-		}
-		// An overlap is over when fewer than two runs are open.
-		if len(open) < 2 {
-			mixed, unclear = false, nil
-		}
-		if i := slices.Index(open, p.run); i >= 0 && i < len(open)-1 {
-			mixed = true
-		}
+		e := &l.events[at]
+		runs.advance(e, at)
 		switch {
-		// The first pass has assigned the event.
-		case p.run != nil && !p.ambiguous:
-		case len(open) == 0, p.end && l.events[at-1].end: // some producers end a run twice
-			// No run is open, or the event is a second end in a row. It counts for the run that has ended last.
-			p.run = ended
-		// The event goes to the open run that started last. With several open runs, this is right only if the earlier ones pause
-		// meanwhile, as an agent does for its subagent. So the error is only prepared here, and counts if one of them writes (mixed).
+		case e.run != nil && !e.ambiguous: // the first pass has assigned the event
+		case len(runs.open) == 0, e.end && l.events[at-1].end: // some producers end a run twice
+			e.run = runs.lastEnded
 		default:
-			p.run = open[len(open)-1]
-			if len(open) > 1 && unclear == nil {
-				unclear = &eventfile.LineError{Line: int(p.line), Err: fmt.Errorf(
-					"runs %q and %q write at the same time, and this event has no runId: save the runs in separate files", open[len(open)-2].id, p.run.id)}
-			}
-			if len(open) > 1 {
-				p.run.inside = open[len(open)-2]
-			}
+			runs.assignToNewest(e)
 		}
-		if mixed && unclear != nil {
-			return unclear
+		if runs.interleaved && runs.firstGuess != nil {
+			return runs.firstGuess
 		}
-		p.run.last = max(p.run.last, at)
-		if i := slices.Index(open, p.run); p.end && i >= 0 {
-			open, ended = slices.Delete(open, i, i+1), p.run
+		e.run.last = max(e.run.last, at)
+		if e.end {
+			runs.end(e.run)
 		}
 	}
 	return nil
+}
+
+// openRuns tracks which runs are open at a position of the file. Runs overlap while two or more are open.
+type openRuns struct {
+	open      []*runExtent // in the order of their starts
+	lastEnded *runExtent
+
+	interleaved bool  // in this overlap, a run has written while a later one was open
+	firstGuess  error // about the first event of this overlap that does not show its run
+}
+
+// advance moves to the event at a position.
+func (r *openRuns) advance(e *layoutEvent, at int) {
+	if e.run != nil && e.run.first == at {
+		// A run without an end is over if nothing more of it is known.
+		r.open = append(slices.DeleteFunc(r.open, func(run *runExtent) bool { return run.last < at }), e.run)
+	}
+	if len(r.open) < 2 {
+		r.interleaved, r.firstGuess = false, nil
+	}
+	if i := slices.Index(r.open, e.run); i >= 0 && i < len(r.open)-1 {
+		r.interleaved = true
+	}
+}
+
+// assignToNewest gives an event to the open run that started last. In an overlap, this is right only if the earlier runs pause
+// meanwhile, as an agent does for its subagent. So it prepares the error for the case that they turn out to be interleaved.
+func (r *openRuns) assignToNewest(e *layoutEvent) {
+	e.run = r.open[len(r.open)-1]
+	if len(r.open) == 1 {
+		return
+	}
+	outer := r.open[len(r.open)-2]
+	e.run.inside = outer
+	if r.firstGuess == nil {
+		r.firstGuess = &eventfile.LineError{Line: int(e.line), Err: fmt.Errorf(
+			"runs %q and %q write at the same time, and this event has no runId: save the runs in separate files", outer.id, e.run.id)}
+	}
+}
+
+func (r *openRuns) end(run *runExtent) {
+	if i := slices.Index(r.open, run); i >= 0 {
+		r.open, r.lastEnded = slices.Delete(r.open, i, i+1), run
+	}
 }
 
 // eachRecording reads the stream of the layout again, and calls visit for each run in the order of their starts. It

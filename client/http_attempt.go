@@ -1,0 +1,177 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/event"
+)
+
+// This file makes one attempt of a call at one server: it builds the HTTP request, limits its time, and reads the response.
+// A server is given by its index in servers.all.
+
+// errSilent is the error of an attempt whose server has sent nothing in time, or that was aborted because the server
+// seems to hang.
+var errSilent = errors.New("the server stopped sending")
+
+// try makes one attempt. The response must begin within timeout. After that it may take as long as it needs,
+// provided that data keeps arriving.
+func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.Duration) (*response, *failure) {
+	timeout = s.attemptTimeout(r, timeout)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(timeout, func() { cancel(errSilent) })
+	defer watchdog.Stop()
+	// Register the attempt until it ends, so that the client can abort it when it finds that this server hangs.
+	if r.isLongPoll && r.remainingWait() > 0 {
+		defer s.longPolls.Add(server, func() { cancel(errSilent) })()
+	}
+	if r.repeatable {
+		defer s.retryable.Add(server, func() { cancel(errSilent) })()
+	}
+	connections := 0
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connections++ },
+	})
+	req, err := s.request(ctx, server, r)
+	if err != nil {
+		return nil, &failure{err: err, final: true}
+	}
+	if r.method == http.MethodGet || r.method == http.MethodPatch { // other requests do not read the archive
+		announceTimeout(req, timeout)
+	}
+	resp, err := s.http.Do(req)
+	if err != nil {
+		// Without a connection, nothing was sent. With one, the server may have got the request.
+		return nil, &failure{err: silentOr(ctx, err), ambiguous: connections > 0}
+	}
+	defer resp.Body.Close()
+	resp.Body = watchedBody{&watched{r: resp.Body, timer: watchdog, d: s.attempt}, resp.Body}
+	// net/http itself retries a request with an Idempotency-Key when a connection ends.
+	resent := connections > 1 && r.header.Get("Idempotency-Key") != ""
+	return s.readResponse(ctx, r, resp, resent)
+}
+
+// readResponse returns the result of an attempt whose response has begun.
+func (s *servers) readResponse(ctx context.Context, r *call, resp *http.Response, resent bool) (*response, *failure) {
+	if resp.StatusCode >= 300 {
+		f := classifyResponse(resp)
+		f.resent = resent
+		s.recordResponse(f.err)
+		return nil, f
+	}
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return nil, &failure{err: silentOr(ctx, err), ambiguous: true}
+	}
+	if !isFromNode(r, resp.StatusCode, body) {
+		return nil, proxyFailure(proxyProblem(resp.StatusCode, resp.Header, body))
+	}
+	s.recordResponse(nil)
+	return &response{status: resp.StatusCode, header: resp.Header, body: body, repeated: resent}, nil
+}
+
+// tryFirstAttempt makes the first attempt of a call in a special way, if the call has one. It returns nothing if there was no
+// such attempt.
+func (s *servers) tryFirstAttempt(ctx context.Context, n int, r *call, timeout time.Duration) (*response, *failure) {
+	if n > 0 || r.firstAttempt == nil {
+		return nil, nil
+	}
+	return r.firstAttempt(ctx, s.attemptTimeout(r, timeout))
+}
+
+// attemptTimeout returns how long one attempt may take until its response begins.
+func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
+	if !r.repeatable {
+		return left
+	}
+	return min(left, r.remainingWait()+orDefault(r.timeout, s.attempt)+transferTime(len(r.body)))
+}
+
+// transferTime is the extra time for a request of this size: one second per MiB.
+func transferTime(size int) time.Duration { return time.Duration(size) * time.Second >> 20 }
+
+// recordResponse records a response, whose error can be nil. One response of runlog shows that the address is right.
+func (s *servers) recordResponse(err error) {
+	if err == nil {
+		s.successes.extend()
+	}
+	if !s.reached.Load() && asProxyResponse(err) == nil {
+		s.reached.Store(true)
+	}
+}
+
+// announceTimeout tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
+// in time. The header has whole seconds.
+func announceTimeout(req *http.Request, timeout time.Duration) {
+	if timeout >= time.Second {
+		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(timeout.Round(time.Second/10)/time.Second)))
+	}
+}
+
+// silentOr returns errSilent if the watchdog ended the attempt. Otherwise it returns err.
+func silentOr(ctx context.Context, err error) error {
+	if errors.Is(context.Cause(ctx), errSilent) {
+		return errSilent
+	}
+	return err
+}
+
+// watchedBody is a response body that restarts a timer whenever data arrives.
+type watchedBody struct {
+	io.Reader
+	io.Closer
+}
+
+// request builds the HTTP request for one attempt of a call at a server.
+func (s *servers) request(ctx context.Context, server uint32, r *call) (*http.Request, error) {
+	u := s.all[server].String() + r.path
+	if q := s.ownWrites.query(r); len(q) > 0 {
+		u += "?" + q.Encode()
+	}
+	body := r.body
+	if r.encode != nil {
+		var err error
+		if body, err = r.encode(); err != nil {
+			return nil, err
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, u, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	s.setHeaders(req, r)
+	if body == nil {
+		req.Body, req.GetBody = http.NoBody, nil
+	} else if req.Header.Get("Content-Type") == "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	return req, nil
+}
+
+// setHeaders sets the headers that do not depend on the body.
+func (s *servers) setHeaders(req *http.Request, r *call) {
+	for name, values := range r.header {
+		req.Header[name] = values
+	}
+	req.Header.Set("Runlog-Client-Level", strconv.Itoa(int(event.LevelCurrent)))
+	if r.sendsClock {
+		req.Header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))
+	}
+	if strings.Contains(r.path, "%2F") { // some proxies decode the "/" of an id
+		req.Header.Set("Runlog-Path", r.path)
+	}
+	if s.authorization != "" {
+		req.Header.Set("Authorization", s.authorization)
+	}
+	if req.Header.Get("Accept") == "" {
+		req.Header.Set("Accept", "application/json")
+	}
+}

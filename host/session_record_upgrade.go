@@ -1,0 +1,115 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// Older sessions have their record as plain metadata, in which readers can see its secrets (session_record_legacy.go). This file
+// gives such a session a key and encrypts its record: when a host first reads it, and for all sessions when a host starts.
+
+// upgradePause is the time between two attempts to upgrade the sessions.
+const upgradePause = 10 * time.Second
+
+// upgradeSessions gives all sessions of the agent a key, also those that nobody uses any more. It waits for the upgrade of the
+// cluster.
+func (h *Host) upgradeSessions() {
+	for {
+		err := h.upgradeAll()
+		if err == nil || h.ctx.Err() != nil {
+			return
+		}
+		if !errors.Is(err, client.ErrUpgradePending) {
+			h.log.Warn("some older sessions still have their parameters in metadata; the host tries again", "error", err)
+		}
+		if sleep.For(h.ctx, upgradePause) != nil {
+			return
+		}
+	}
+}
+
+func (h *Host) upgradeAll() (failed error) {
+	for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Prefix: h.sessions.prefix, Limit: event.MaxRunLimit}) {
+		if err != nil {
+			return err
+		}
+		m := metadataOf(run)
+		if !h.sessions.ours(run.ThreadID) || !hasPlainRecord(run, m) {
+			continue
+		}
+		_, err := h.records.originOf(h.ctx, run.ThreadID, m)
+		if errors.Is(err, client.ErrUpgradePending) {
+			return err
+		}
+		if err != nil {
+			failed = err
+		}
+	}
+	return failed
+}
+
+// hasPlainRecord reports whether a run is the first one of a session, and has neither a step record nor encrypted metadata.
+func hasPlainRecord(run event.Run, m metadata) bool {
+	const plainTail = 2 // RUN_STARTED and RUN_FINISHED
+	isFirstRun := run.RunID == recordRun(run.ThreadID) && run.Status == event.StatusCompleted
+	return isFirstRun && run.Tail == plainTail && m.Sealed == nil && m.Params != nil
+}
+
+// originOf returns a session's origin. A session with a plain record gets one in another run, <thread>.key, because its first
+// run has ended. Then the secrets are removed from the metadata.
+func (r *records) originOf(ctx context.Context, thread event.ThreadID, m metadata) (*origin, error) {
+	o, err := r.originIn(ctx, recordRun(thread))
+	if o != nil || err != nil {
+		return o, err
+	}
+	id := keyRun(thread)
+	if o, err = r.originIn(ctx, id); errors.Is(err, event.ErrRunNotFound) {
+		if err = r.addOrigin(ctx, thread, m); err == nil {
+			o, err = r.originIn(ctx, id)
+		}
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case o == nil:
+		return nil, errors.New("another client has used the run id " + string(id))
+	case m.Sealed != nil:
+		// The metadata was converted already.
+		return o, nil
+	}
+	if err := r.retainForever(ctx, id); err != nil {
+		return nil, err
+	}
+	return o, r.patch(ctx, thread, encryptionPatch(o, m))
+}
+
+// encryptionPatch returns the merge patch that replaces the secrets in the metadata by the encrypted record. null removes a field.
+func encryptionPatch(o *origin, m metadata) map[string]any {
+	params := map[string]any{}
+	for name := range fieldsOf(m.Params) {
+		if isSecret(name) {
+			params[name] = nil
+		}
+	}
+	params["mcpServers"] = []any{}
+	first := o.First
+	first.Params = nil // the origin has them
+	return map[string]any{"params": params, "choices": nil, "sealed": o.Key.seal(first)}
+}
+
+func (r *records) addOrigin(ctx context.Context, thread event.ThreadID, m metadata) error {
+	first, err := r.plain(ctx, thread, m)
+	if err != nil {
+		return err
+	}
+	state, err := readThreadState(ctx, r.client, thread)
+	if err != nil {
+		return err
+	}
+	return writeWhole(ctx, r.client, keyRun(thread), completedRun(thread, keyRun(thread), state.newest(), nil, newOrigin(first)))
+}

@@ -1,0 +1,66 @@
+package host
+
+import (
+	"context"
+	"slices"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// This file reads the present state of a session's thread: its newest runs, and its interrupts.
+
+// recentRuns is how many runs a threadState has at least, if the thread has that many.
+const recentRuns = 8
+
+// threadState is the present state of a thread, with its newest runs. It leaves out the runs that are queued or skipped.
+type threadState struct{ client.Thread }
+
+func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadID) (threadState, error) {
+	// If the newest runs are queued or skipped, read again with a larger limit. So the whole state is from one moment.
+	for limit := recentRuns; ; limit = min(4*limit, event.MaxRunLimit) {
+		t, err := c.Thread(ctx, thread, client.ThreadQuery{Limit: limit, Messages: new(0), Read: linearizable})
+		t.Runs = slices.DeleteFunc(t.Runs, isQueuedOrSkipped)
+		switch {
+		case err == nil && len(t.Runs) < recentRuns && t.NextCursor != "" && limit < event.MaxRunLimit:
+			continue
+		case err == nil && len(t.Runs) == 0:
+			err = errNoSession
+		}
+		return threadState{t}, err
+	}
+}
+
+func (state threadState) newest() event.RunID { return state.Runs[0].RunID }
+
+// last returns the newest run that is not bookkeeping, or the zero value if it is not among the newest runs.
+func (state threadState) last() event.Run {
+	if i := slices.IndexFunc(state.Runs, func(run event.Run) bool { return !isBookkeeping(run) }); i >= 0 {
+		return state.Runs[i]
+	}
+	return event.Run{}
+}
+
+// pending returns the agent's interrupts that have no decision in the log.
+func (state threadState) pending() []event.Interrupt {
+	return slices.DeleteFunc(slices.Clone(state.Interrupts), func(q event.Interrupt) bool {
+		interrupted, _ := interruptedRun(q.InterruptID)
+		// The id of an interrupt that a host has raised contains the id of its run. Other clients' interrupts have other ids.
+		return q.Status != event.InterruptPending || interrupted != q.RunID
+	})
+}
+
+// openInterrupt returns the interrupt whose decision the session waits for: the one that this host's running turn has raised, or
+// the one with which the last run has ended. Other pending interrupts belong to turns that have ended.
+func (state threadState) openInterrupt(s *session) (event.Interrupt, bool) {
+	live := ""
+	if t := s.currentTurn(); t != nil {
+		live = t.openInterrupt()
+	}
+	for _, q := range state.pending() {
+		if q.InterruptID == live || q.RunID == state.last().RunID {
+			return q, true
+		}
+	}
+	return event.Interrupt{}, false
+}

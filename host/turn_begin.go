@@ -1,0 +1,93 @@
+package host
+
+import (
+	"encoding/json"
+	"errors"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// This file begins the work on a run that this host holds. The run either continues the turn that waits for its decision, or
+// gets a new turn as soon as the previous one has ended.
+
+// task is what the host knows about a run's work.
+type task struct {
+	// prompt is the complete prompt. The log may have only a part of it. If it is nil, the prompt in the log
+	// is complete.
+	prompt json.RawMessage
+	// record is the record of the session, if it was read already.
+	record *record
+	// orderly means that the run is new, and that the turn before it has left nothing unfinished.
+	orderly bool
+	// handed means that an earlier host has given the run's input to the agent.
+	handed bool
+}
+
+// begin starts the work on a run. If the run has the decision for which the session's turn waits, that turn gets it. Otherwise the
+// run gets a new turn.
+func (h *Host) begin(run *heldRun, job task) {
+	if t := run.session.currentTurn(); t != nil {
+		if run.input.Answers() && t.applyDecision(run) {
+			return
+		}
+		// The cluster has cancelled the open interrupt in order to start this run. The waiting turn will get no decision, so it ends.
+		if t.cancelledFor(run) {
+			t.leave()
+		}
+		if t.openInterrupt() != "" { // the turn ends only after somebody has decided
+			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for a decision on an interrupt")) // if this fails, the run no longer belongs to this host
+			return
+		}
+	}
+	if err := h.work(run, job); err != nil && h.ctx.Err() == nil {
+		h.log.Warn("a run no longer belongs to this host", "run", run.id(), "error", err)
+	}
+}
+
+// work lets the agent carry out a run's request, until the turn ends.
+func (h *Host) work(run *heldRun, job task) error {
+	s := run.session
+	defer h.reserveSession(s)()
+	select {
+	case <-s.turnLock.free:
+		defer s.turnLock.unlock()
+		if job.orderly {
+			run.scribe = s.nextScribe(run.id(), run.handle.Epoch())
+		}
+	case <-s.turnIsStuck():
+		return run.fail(codeAgentUnavailable, errStuck)
+	case <-run.ctx.Done():
+	}
+	agent, prompt, err := h.prepare(run, job)
+	if errors.Is(err, client.ErrCancelRequested) {
+		run.stop(err)
+	}
+	if err != nil && run.ctx.Err() == nil {
+		h.log.Warn("the agent cannot work on a run", "run", run.id(), "error", err)
+		return run.fail(failureCode(err), err)
+	}
+	if !announceInput(run) {
+		run.endAfterStop()
+		return nil
+	}
+	return h.prompt(agent, run, prompt)
+}
+
+// turnIsStuck returns a channel that is closed if the agent ignores the stop of the current turn. Without a turn, it is nil.
+func (s *session) turnIsStuck() <-chan struct{} {
+	if t := s.currentTurn(); t != nil {
+		return t.stuck
+	}
+	return nil
+}
+
+// announceInput records in the log that the agent is about to get the run's input, so that a later host does not send it again.
+// It reports whether the agent may get the input. The run can be cancelled or lost before or during that write.
+func announceInput(run *heldRun) bool {
+	if run.ctx.Err() != nil {
+		return false
+	}
+	err := run.markHanded(run.session.nativeID())
+	return err == nil && run.ctx.Err() == nil
+}

@@ -1,0 +1,86 @@
+package host
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/host/translation"
+)
+
+// This file stops a turn that runs on this host. ACP can only ask the agent to end the turn. If the agent ignores that, its process
+// is killed. But all sessions share the process, so the turn first counts as stuck, until the other turns have ended.
+
+// cancelTimeout is how long the agent can take to end a stopped turn. Later, the cluster ends the run.
+const cancelTimeout = 10 * time.Second
+
+var errStuck = errors.New("the agent has not ended the stopped turn of this session. It restarts when the turns of the other sessions have ended")
+
+// stop asks the agent to end the turn.
+func (t *turn) stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stopLocked()
+}
+
+func (t *turn) stopLocked() {
+	if t.stopped || t.done {
+		return
+	}
+	t.stopped = true
+	t.run.write(markStop)
+	t.h.spawn(t.repeatCancel)
+}
+
+// repeatCancel sends session/cancel until the turn ends. An agent ignores one that overtakes the prompt.
+func (t *turn) repeatCancel() {
+	reportStuck := sync.OnceFunc(func() { close(t.stuck) })
+	began := time.Now()
+	for {
+		t.sendCancel()
+		select {
+		case <-t.over.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		if time.Since(began) <= cancelTimeout || t.isEnding() {
+			continue
+		}
+		t.releaseAgent()
+		if t.h.unstuckTurns.Load() == 0 {
+			t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)
+			t.agent.kill()
+			return
+		}
+		reportStuck() // the session's next prompts fail instead of waiting for ever
+	}
+}
+
+// sendCancel sends one session/cancel, and then cancels the turn's permission requests. In the other order, the agent would take
+// these responses for rejections.
+func (t *turn) sendCancel() {
+	_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
+	t.mu.Lock()
+	t.dismiss()
+	t.mu.Unlock()
+	t.s.signalActivity()
+}
+
+// markStop tells a run's scribe, which translates the agent's updates, that the turn was stopped. It writes no event.
+func markStop(s *translation.Scribe) []event.Event {
+	s.Stop()
+	return nil
+}
+
+func (t *turn) isStopped() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stopped
+}
+
+func (t *turn) isEnding() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.ending || t.done
+}
