@@ -101,17 +101,17 @@ type guardedWrite struct {
 // send makes a write. The caller repeats it after a failure, and the guard keeps what the earlier calls have found. If a
 // proxy rejects the write for good, the error is a refusal only if nothing was written.
 func (g *proxyGuard) send(s *servers, w guardedWrite) error {
-	b := g.find(w.body)
-	if b.rejection != nil {
-		return g.resolveRejection(s, w, b, b.rejection)
+	known := g.find(w.body)
+	if known.rejection != nil {
+		return g.resolveRejection(s, w, known, known.rejection)
 	}
-	if b.isFinal(s) {
-		return g.resolveRejection(s, w, b, proxyRefusal{status: b.status})
+	if known.isFinal(s) {
+		return g.resolveRejection(s, w, known, proxyRefusal{status: known.status})
 	}
 	err := w.send()
-	b = g.record(w.body, b, err)
+	known = g.record(w.body, known, err)
 	if limit, isOver := errors.AsType[overLimit](err); isOver { // that is final at once, without the wait for blockedAfter
-		return g.resolveRejection(s, w, b, proxyRefusal{status: limit.Status, response: limit.Problem})
+		return g.resolveRejection(s, w, known, proxyRefusal{status: limit.Status, response: limit.Problem})
 	}
 	return err
 }

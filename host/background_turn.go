@@ -225,13 +225,13 @@ func (t *turn) awaitBackgroundEnd() error {
 		t.mu.Lock()
 		hasUnfinishedCall := t.run.busy()
 		ending := t.mustEndBackground(agentIsSilent && !hasUnfinishedCall)
-		t.ending = ending
+		t.agentFinished = ending
 		t.mu.Unlock()
 		if ending {
 			return nil
 		}
 		select {
-		case <-t.s.activity:
+		case <-t.session.activity:
 			agentIsSilent = false
 		case <-time.After(backgroundIdleTimeout):
 			agentIsSilent = true
@@ -241,7 +241,7 @@ func (t *turn) awaitBackgroundEnd() error {
 				return nil
 			}
 			return t.agent.Err()
-		case <-t.h.ctx.Done():
+		case <-t.host.ctx.Done():
 			return nil
 		}
 	}
@@ -249,11 +249,11 @@ func (t *turn) awaitBackgroundEnd() error {
 
 // mustEndBackground reports whether a background turn must end now. The caller holds t.mu.
 func (t *turn) mustEndBackground(agentIsIdle bool) bool {
-	if t.stopped || t.done {
+	if t.stopped || t.closed {
 		return true
 	}
 	if t.openRequest != nil { // the agent waits for a decision
 		return false
 	}
-	return agentIsIdle || t.s.isReserved() || t.h.stopping.Load()
+	return agentIsIdle || t.session.isReserved() || t.host.stopping.Load()
 }

@@ -128,9 +128,9 @@ func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json
 	if err != nil {
 		return nil, err
 	}
-	r := &replay{until: now.Cursor, whole: m.Method == "session/load", sent: make(chan struct{})}
-	if q, open := now.openInterrupt(s); open {
-		r.interrupt = q.Interrupt
+	r := &replay{until: now.Cursor, withConversation: m.Method == "session/load", sent: make(chan struct{})}
+	if interrupt, open := now.openInterrupt(s); open {
+		r.interrupt = interrupt.Interrupt
 	}
 	// The replay goes through the client's event stream. In ACP, the response to a load comes after the replay. So wait for the
 	// stream, if the client has one.

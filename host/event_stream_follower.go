@@ -17,10 +17,10 @@ import (
 
 // replay is what a client gets again when it loads or resumes a session.
 type replay struct {
-	until     event.ThreadCursor // the end of the thread at that moment
-	whole     bool               // the client gets the conversation, and not only the interrupt
-	interrupt json.RawMessage    // the open interrupt, or nil
-	sent      chan struct{}      // closed when the stream has sent everything
+	until            event.ThreadCursor // the end of the thread at that moment
+	withConversation bool               // the client gets the conversation, and not only the interrupt
+	interrupt        json.RawMessage    // the open interrupt, or nil
+	sent             chan struct{}      // closed when the stream has sent everything
 }
 
 // follower reads one session for one stream.
@@ -73,7 +73,7 @@ func (f *follower) findPrompt(at event.ThreadCursor) (prompt *translation.Reques
 func (f *follower) sendReplay(position event.ThreadCursor, r *replay) event.ThreadCursor {
 	reader := translation.NewReader(string(f.session), f.connection, nil)
 	interrupt := reader.Question(r.interrupt)
-	if r.whole {
+	if r.withConversation {
 		position = f.sendConversation(reader, position, r.until)
 	}
 	if isBefore(position, r.until) {

@@ -4,14 +4,14 @@ import "context"
 
 // This file has the two locks of a session that cannot be a [sync.Mutex].
 
-// requestLock is a mutex whose holder sends requests to the cluster. It is a channel, because a goroutine that waits for a
+// channelMutex is a mutex whose holder sends requests to the cluster. It is a channel, because a goroutine that waits for a
 // [sync.Mutex] stops the virtual time of a test, and the request may need that time.
-type requestLock chan struct{}
+type channelMutex chan struct{}
 
-func newRequestLock() requestLock { return make(requestLock, 1) }
+func newChannelMutex() channelMutex { return make(channelMutex, 1) }
 
-func (l requestLock) Lock()   { l <- struct{}{} }
-func (l requestLock) Unlock() { <-l }
+func (l channelMutex) Lock()   { l <- struct{}{} }
+func (l channelMutex) Unlock() { <-l }
 
 // turnLock is held while a turn of a session is running, and by requests that must not overlap with a turn. A caller can give
 // up waiting for it.

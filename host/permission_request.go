@@ -26,9 +26,9 @@ type permissionRequest struct {
 }
 
 // respond gives the agent its response. Only the first one counts.
-func (q *permissionRequest) respond(response json.RawMessage) {
+func (request *permissionRequest) respond(response json.RawMessage) {
 	select {
-	case q.response <- response:
+	case request.response <- response:
 	default:
 	}
 }
@@ -49,13 +49,13 @@ func interruptedRun(interrupt string) (event.RunID, bool) {
 // requestPermission queues a request of the agent. The turn raises an interrupt for it as soon as no other interrupt is
 // open. The returned function waits for the response.
 func (h *Host) requestPermission(s *session, params json.RawMessage) func(context.Context) json.RawMessage {
-	q := &permissionRequest{params: params, response: make(chan json.RawMessage, 1), stored: make(chan struct{})}
+	request := &permissionRequest{params: params, response: make(chan json.RawMessage, 1), stored: make(chan struct{})}
 	s.mu.Lock()
 	// While the host restores the session in the agent, no user's turn is running, so nobody could decide.
 	if s.loading != nil {
-		q.respond(translation.CancelledAnswer)
+		request.respond(translation.CancelledAnswer)
 	} else {
-		s.permissionRequests = append(s.permissionRequests, q)
+		s.permissionRequests = append(s.permissionRequests, request)
 	}
 	t, agent := s.turn, s.process
 	s.mu.Unlock()
@@ -68,15 +68,15 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 	h.wakeRecorder(s)
 	return func(ctx context.Context) json.RawMessage {
 		select {
-		case response := <-q.response:
+		case response := <-request.response:
 			return response
 		case <-ctx.Done():
 		}
 		// The agent has cancelled its request, or its process has ended. Only in the first case is the interrupt cancelled. After the
 		// end of the process it stays open, and the next process gets the decision.
-		s.removePermissionRequests(func(other *permissionRequest) bool { return other == q })
+		s.removePermissionRequests(func(other *permissionRequest) bool { return other == request })
 		if t := s.currentTurn(); t != nil && agent.Err() == nil {
-			h.spawn(func() { t.cancelInterrupt(q) })
+			h.spawn(func() { t.cancelInterrupt(request) })
 		}
 		return translation.CancelledAnswer
 	}
@@ -86,10 +86,10 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 func (s *session) removePermissionRequests(matches func(*permissionRequest) bool) (removed []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.permissionRequests = slices.DeleteFunc(s.permissionRequests, func(q *permissionRequest) bool {
-		ok := matches(q)
+	s.permissionRequests = slices.DeleteFunc(s.permissionRequests, func(request *permissionRequest) bool {
+		ok := matches(request)
 		if ok {
-			removed = append(removed, q)
+			removed = append(removed, request)
 		}
 		return ok
 	})
@@ -98,60 +98,60 @@ func (s *session) removePermissionRequests(matches func(*permissionRequest) bool
 
 // nextPermissionRequest detaches the open run, and returns it with the first queued request and the other ones. If
 // there is no open run or no request, it does nothing.
-func (s *session) nextPermissionRequest() (q *permissionRequest, run *heldRun, others []*permissionRequest) {
+func (s *session) nextPermissionRequest() (request *permissionRequest, run *heldRun, others []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open == nil || len(s.permissionRequests) == 0 {
+	if s.openRun == nil || len(s.permissionRequests) == 0 {
 		return nil, nil, nil
 	}
-	q, run = s.permissionRequests[0], s.open
-	s.permissionRequests, s.open = s.permissionRequests[1:], nil
-	return q, run, slices.Clone(s.permissionRequests)
+	request, run = s.permissionRequests[0], s.openRun
+	s.permissionRequests, s.openRun = s.permissionRequests[1:], nil
+	return request, run, slices.Clone(s.permissionRequests)
 }
 
 // raiseInterrupt ends the open run with an interrupt for the first queued request, if it can. The caller holds t.mu.
 func (t *turn) raiseInterrupt() {
 	if t.stopped {
-		t.dismissWaiting()
+		t.cancelQueuedRequests()
 	}
-	if t.stopped || t.ending || t.done || t.openRequest != nil {
+	if t.stopped || t.agentFinished || t.closed || t.openRequest != nil {
 		return
 	}
-	q, run, others := t.s.nextPermissionRequest()
-	if q == nil {
+	request, run, others := t.session.nextPermissionRequest()
+	if request == nil {
 		return
 	}
-	q.id, t.openRequest = interruptID(run.id(), run.handle.Epoch()), q
+	request.id, t.openRequest = interruptID(run.id(), run.handle.Epoch()), request
 	run.writeLast(func(s *translation.Scribe) []event.Event {
 		// Announce writes the tool call that a request is about. The calls of the waiting requests are written too, so that the
 		// user sees them. Ask then ends the run with the interrupt.
-		out := s.Announce(q.params)
+		out := s.Announce(request.params)
 		for _, other := range others {
 			out = append(out, s.Announce(other.params)...)
 		}
-		return append(out, s.Ask(run.thread(), q.id, q.params)...)
+		return append(out, s.Ask(run.thread(), request.id, request.params)...)
 	})
-	t.h.spawn(func() {
-		defer close(q.stored)
+	t.host.spawn(func() {
+		defer close(request.stored)
 		if run.close() != nil { // the run no longer belongs to this host
-			t.leave()
+			t.giveUp()
 		}
 	})
 }
 
-// dismiss responds with "cancelled" to all requests of a stopped turn, as ACP demands. The caller holds t.mu.
-func (t *turn) dismiss() {
+// cancelPermissionRequests responds with "cancelled" to all requests of a stopped turn, as ACP demands. The caller holds t.mu.
+func (t *turn) cancelPermissionRequests() {
 	if t.openRequest != nil {
 		t.openRequest.respond(translation.CancelledAnswer)
 	}
-	t.dismissWaiting()
+	t.cancelQueuedRequests()
 }
 
-// dismissWaiting responds with "cancelled" to the queued requests. It first writes the tool call of each one to the run.
-func (t *turn) dismissWaiting() {
-	for _, q := range t.s.removePermissionRequests(func(*permissionRequest) bool { return true }) {
-		t.run.write(func(s *translation.Scribe) []event.Event { return s.Announce(q.params) })
-		q.respond(translation.CancelledAnswer)
+// cancelQueuedRequests responds with "cancelled" to the queued requests. It first writes the tool call of each one to the run.
+func (t *turn) cancelQueuedRequests() {
+	for _, request := range t.session.removePermissionRequests(func(*permissionRequest) bool { return true }) {
+		t.run.write(func(s *translation.Scribe) []event.Event { return s.Announce(request.params) })
+		request.respond(translation.CancelledAnswer)
 	}
 }
 
@@ -159,7 +159,7 @@ func (t *turn) dismissWaiting() {
 func (t *turn) openInterrupt() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.openRequest == nil || t.done {
+	if t.openRequest == nil || t.closed {
 		return ""
 	}
 	return t.openRequest.id
@@ -171,25 +171,25 @@ func (t *turn) openInterrupt() string {
 func (t *turn) applyDecision(run *heldRun) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := t.openRequest
-	if t.done || q == nil {
+	request := t.openRequest
+	if t.closed || request == nil {
 		return false
 	}
-	status, payload, ok := run.input.AnswerTo(q.id)
+	status, payload, ok := run.input.AnswerTo(request.id)
 	if !ok {
 		return false
 	}
 	// The new run continues the tool calls of the interrupted one. Before the agent gets the decision, the run must record that it
 	// does, for the case that this host dies. If that write fails, the agent gets nothing.
 	run.scribe = t.run.scribe.Continue(run.id(), run.handle.Epoch())
-	if run.markHanded(t.native) != nil {
+	if run.markHanded(t.nativeID) != nil {
 		run.endAfterStop()
 		return true
 	}
-	response, err := translation.Answer(status, payload, q.params)
+	response, err := translation.Answer(status, payload, request.params)
 	// The log has this decision already, so the client cannot send a better one. An invalid decision therefore ends the turn.
 	if err != nil && !t.stopped {
-		t.invalid = err
+		t.invalidDecision = err
 	}
 	if err != nil || run.ctx.Err() != nil {
 		t.stopLocked()
@@ -203,7 +203,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 		s.Answered(response)
 		return nil
 	})
-	q.respond(response)
+	request.respond(response)
 	t.raiseInterrupt()
 	t.signalResumed()
 	return true
@@ -211,7 +211,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 
 // signalResumed wakes the goroutines that wait while the turn has no open run.
 func (t *turn) signalResumed() {
-	t.s.signalActivity()
+	t.session.signalActivity()
 	select {
 	case t.resumed <- struct{}{}:
 	default:

@@ -13,20 +13,20 @@ import (
 // longer needed, because the agent has gone on, or if it will never come, because the session continues in another turn.
 
 // cancelInterrupt resumes an open interrupt with "cancelled", because the agent no longer waits for it.
-func (t *turn) cancelInterrupt(q *permissionRequest) {
+func (t *turn) cancelInterrupt(request *permissionRequest) {
 	t.mu.Lock()
-	open := t.openRequest == q && !t.done
+	open := t.openRequest == request && !t.closed
 	t.mu.Unlock()
 	if !open {
 		return
 	}
 	select {
-	case <-q.stored:
-	case <-t.over.Done():
+	case <-request.stored:
+	case <-t.ctx.Done():
 		return
 	}
-	if err := t.h.resumeInterrupt(t.over, q.id, "cancelled", nil); err != nil && t.over.Err() == nil {
-		t.h.log.Warn("an interrupt cannot be withdrawn", "interrupt", q.id, "error", err)
+	if err := t.host.resumeInterrupt(t.ctx, request.id, "cancelled", nil); err != nil && t.ctx.Err() == nil {
+		t.host.log.Warn("an interrupt cannot be withdrawn", "interrupt", request.id, "error", err)
 	}
 }
 
@@ -39,46 +39,46 @@ func (t *turn) cancelInterrupt(q *permissionRequest) {
 func (t *turn) withdrawInterrupt(err error) *heldRun {
 	for {
 		t.mu.Lock()
-		q, left := t.openRequest, t.done
-		t.ending = true
+		request, left := t.openRequest, t.closed
+		t.agentFinished = true
 		agentDied := errors.Is(err, jsonrpc.ErrClosed) && !t.stopped
-		t.done = t.done || agentDied || t.h.ctx.Err() != nil
-		over := t.done
-		run := t.s.detach()
+		t.closed = t.closed || agentDied || t.host.ctx.Err() != nil
+		over := t.closed
+		run := t.session.detach()
 		t.mu.Unlock()
-		// The turn was given up before this pass (see leave), so its pending updates belong to no run.
+		// The turn was given up before this pass (see giveUp), so its pending updates belong to no run.
 		if left {
-			t.s.dropPending()
+			t.session.dropPending()
 		}
-		if run != nil || over || q == nil {
+		if run != nil || over || request == nil {
 			return run
 		}
-		t.cancelInterrupt(q)
+		t.cancelInterrupt(request)
 		select {
 		case <-t.resumed:
 		case <-time.After(time.Second):
-			t.checkInterrupt()
-		case <-t.h.ctx.Done():
+			t.giveUpIfResumedElsewhere()
+		case <-t.host.ctx.Done():
 		}
 	}
 }
 
-// checkInterrupt leaves the turn if its interrupt was resumed by a run that this host will not get: one that another host holds,
+// giveUpIfResumedElsewhere leaves the turn if its interrupt was resumed by a run that this host will not get: one that another host holds,
 // or that has ended already.
-func (t *turn) checkInterrupt() {
+func (t *turn) giveUpIfResumedElsewhere() {
 	interrupt := t.openInterrupt()
 	if interrupt == "" {
 		return
 	}
-	state, err := readThreadState(t.over, t.h.cfg.Client, t.s.id)
+	state, err := readThreadState(t.ctx, t.host.cfg.Client, t.session.id)
 	i := slices.IndexFunc(state.Interrupts, func(stored event.Interrupt) bool { return stored.InterruptID == interrupt })
 	if err != nil || i < 0 || state.Interrupts[i].Status == event.InterruptPending {
 		return
 	}
-	by, err := t.h.cfg.Client.Run(t.over, state.Interrupts[i].ByRunID, viewNow)
-	elsewhere := by.Ended || by.Lease != nil && by.Lease.Holder != t.h.cfg.Name
+	by, err := t.host.cfg.Client.Run(t.ctx, state.Interrupts[i].ByRunID, viewNow)
+	elsewhere := by.Ended || by.Lease != nil && by.Lease.Holder != t.host.cfg.Name
 	if err == nil && elsewhere && t.openInterrupt() == interrupt {
-		t.leave()
+		t.giveUp()
 	}
 }
 
@@ -89,19 +89,19 @@ func (t *turn) cancelledFor(run *heldRun) bool {
 	if interrupt == "" {
 		return false
 	}
-	state, err := readThreadState(t.over, t.h.cfg.Client, t.s.id)
+	state, err := readThreadState(t.ctx, t.host.cfg.Client, t.session.id)
 	return err == nil && slices.ContainsFunc(state.Interrupts, func(stored event.Interrupt) bool {
 		return stored.InterruptID == interrupt && stored.ByRunID == run.id()
 	})
 }
 
-// leave gives up a turn whose session continues elsewhere, so that this host will never get the decision on its interrupt. It
+// giveUp gives up a turn whose session continues elsewhere, so that this host will never get the decision on its interrupt. It
 // stops the agent's work. It also marks the session as not open, so that the agent loads it again before the next turn here.
-func (t *turn) leave() {
+func (t *turn) giveUp() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stopLocked()
-	t.done = true
-	t.s.setOpen(nil)
+	t.closed = true
+	t.session.setOpen(nil)
 	t.signalResumed()
 }

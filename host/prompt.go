@@ -48,7 +48,7 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 		n.ParentRunID = state.newest()
 	}
 	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	job := task{prompt: prompt, record: &stored, orderly: h.endedCleanly(s, state.last())}
+	job := task{prompt: prompt, record: &stored, needsNoCleanup: h.endedCleanly(s, state.last())}
 	joined, err := h.start(n, job)
 	if !joined || err != nil {
 		return err
@@ -93,11 +93,11 @@ func (h *endpoint) prepareThread(ctx context.Context, s *session, id event.RunID
 	}
 	// An interrupt that waits for a decision makes the thread busy, unless it belongs to this very request, which the client has
 	// sent again. The runs of a request have the ids <id>, <id>+1, <id>+2, and so on.
-	if q, open := state.openInterrupt(s); open {
-		if q.RunID == id || strings.HasPrefix(string(q.RunID), string(id)+"+") {
+	if interrupt, open := state.openInterrupt(s); open {
+		if interrupt.RunID == id || strings.HasPrefix(string(interrupt.RunID), string(id)+"+") {
 			return state, nil
 		}
-		return state, &event.ThreadBusy{ActiveRunID: q.RunID}
+		return state, &event.ThreadBusy{ActiveRunID: interrupt.RunID}
 	}
 	if err := closeStaleInterrupts(ctx, h.cfg.Client, s, state); err != nil {
 		return state, err

@@ -63,7 +63,7 @@ func (h *Host) markEarly(n client.NewRun, job task) <-chan error {
 	s := h.sessions.get(n.ThreadID)
 	// The agent is not ready if the last turn needs cleaning up, if it must first be told the conversation, if a turn is running,
 	// or if it must first load the session.
-	if !job.orderly || job.record.NeedsHistory {
+	if !job.needsNoCleanup || job.record.NeedsHistory {
 		return nil
 	}
 	if !s.turnLock.isFree() || !s.isCurrentIn(h.agent.running(), *job.record, h.cfg.Name) {

@@ -16,9 +16,9 @@ const markedWithin = 100
 
 // progress says how far a run has come.
 type progress struct {
-	input  translation.Input
-	handed bool // the agent has got the input
-	silent bool // the agent has sent nothing for it
+	input            translation.Input
+	agentGotInput    bool // the agent has got the input
+	agentSentNothing bool // the agent has sent nothing for it
 }
 
 func progressOf(ctx context.Context, c *client.Client, run event.Run) (reached progress, err error) {
@@ -27,10 +27,10 @@ func progressOf(ctx context.Context, c *client.Client, run event.Run) (reached p
 		return reached, err
 	}
 	reached.input, _ = translation.InputOf(page.Records[0].Raw) // an input of another form has no prompt
-	// silent ends up true only if the mark is the last of these events.
+	// agentSentNothing ends up true only if the mark is the last of these events.
 	for _, r := range page.Records[1:] {
-		reached.silent = translation.IsHanded(r.Raw)
-		reached.handed = reached.handed || reached.silent
+		reached.agentSentNothing = translation.IsHanded(r.Raw)
+		reached.agentGotInput = reached.agentGotInput || reached.agentSentNothing
 	}
 	return reached, nil
 }

@@ -16,21 +16,21 @@ type session struct {
 	// turnLock is held during a turn, which lasts from a prompt to the agent's response.
 	turnLock turnLock
 	// gate is held from a read of the thread until the run that depends on this read is created.
-	gate requestLock
+	gate channelMutex
 	// activity signals that the agent has sent something, or that somebody wants to use the session.
 	activity chan struct{}
 	stored   storedRecord // the session's record, with which any host can open it again
 
-	mu           sync.Mutex
-	native       string          // the agent's own id for the session
-	process      *process        // the last process that knew the session by that id; nil: none
-	params       json.RawMessage // with which that process has opened the session; nil: it has not
-	loading      *loading        // nil unless the host is restoring the session in the agent
-	openResponse json.RawMessage // the agent's response when it opened the session, with the current modes and options
+	mu             sync.Mutex
+	agentSessionID string          // the native id
+	process        *process        // the last process that knew the session by that id; nil: none
+	params         json.RawMessage // with which that process has opened the session; nil: it has not
+	loading        *loading        // nil unless the host is restoring the session in the agent
+	openResponse   json.RawMessage // the agent's response when it opened the session, with the current modes and options
 
 	turn       *turn               // nil while no turn is running
 	lastTurnIn *process            // the process of the last turn
-	open       *heldRun            // the run that gets the updates; nil while none is open
+	openRun    *heldRun            // the run that gets the updates; nil while none is open
 	scribe     *translation.Scribe // translates updates into events; that of the last run that got updates
 
 	pendingUpdates     []json.RawMessage // updates that came while no run was open
@@ -44,7 +44,7 @@ type session struct {
 
 func newSession(id event.ThreadID) *session {
 	s := &session{id: id, turnLock: newTurnLock(), activity: make(chan struct{}, 1)}
-	s.gate, s.stored.mu = newRequestLock(), newRequestLock()
+	s.gate, s.stored.mu = newChannelMutex(), newChannelMutex()
 	return s
 }
 
@@ -61,7 +61,7 @@ func (s *session) isCurrentIn(p *process, stored record, self event.HolderID) bo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isOpen := p != nil && s.process == p && s.params != nil
-	return isOpen && stored.Host == self && s.native == stored.Native && bytes.Equal(s.params, stored.Params)
+	return isOpen && stored.Host == self && s.agentSessionID == stored.Native && bytes.Equal(s.params, stored.Params)
 }
 
 // isOpenIn reports whether a process has the session open, with whatever parameters.
@@ -90,7 +90,7 @@ func (s *session) setOpen(params json.RawMessage) {
 func (s *session) inAgent() (*process, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.process, s.native
+	return s.process, s.agentSessionID
 }
 
 func (s *session) nativeID() string {

@@ -44,9 +44,9 @@ type origin struct {
 
 // storedRecord is what a session remembers of its record.
 type storedRecord struct {
-	mu     requestLock // held from reading the record to writing it
-	origin *origin     // nil: not read yet, or the session has none
-	newest record      // the newest version that this process has seen
+	mu     channelMutex // held from reading the record to writing it
+	origin *origin      // nil: not read yet, or the session has none
+	newest record       // the newest version that this process has seen
 }
 
 // metadata is the field "acp" in the metadata of a session's first run. If the session has a key, hosts read only

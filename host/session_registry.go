@@ -107,11 +107,11 @@ func (s *sessions) bindNative(sess *session, p *process, nativeID string) {
 	defer s.mu.Unlock()
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	if s.byNative[sess.native] == sess {
-		delete(s.byNative, sess.native)
+	if s.byNative[sess.agentSessionID] == sess {
+		delete(s.byNative, sess.agentSessionID)
 	}
 	s.byNative[nativeID] = sess
-	sess.native, sess.process = nativeID, p
+	sess.agentSessionID, sess.process = nativeID, p
 	for _, u := range s.early[nativeID] {
 		sess.bufferUpdate(u)
 	}

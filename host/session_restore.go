@@ -90,7 +90,7 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 
 // reloadOrReplace lets the agent load its own session, or create a new one if it cannot. It returns the process that has the
 // session then, and reports whether that process knows the conversation.
-func (r *sessionRestorer) reloadOrReplace(ctx context.Context, p *process, s *session, stored record, last request) (_ *process, remembers bool, err error) {
+func (r *sessionRestorer) reloadOrReplace(ctx context.Context, p *process, s *session, stored record, last sentPrompt) (_ *process, remembers bool, err error) {
 	remembers, err = r.reload(ctx, p, s, stored, last)
 	if ctx.Err() != nil {
 		return nil, false, context.Cause(ctx)
@@ -112,7 +112,7 @@ func (r *sessionRestorer) reloadOrReplace(ctx context.Context, p *process, s *se
 
 // reload lets the agent read the session from its own disk, and reports whether the agent then knows the conversation.
 // It prefers session/load, because only the agent's replay shows that.
-func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, stored record, last request) (remembers bool, err error) {
+func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, stored record, last sentPrompt) (remembers bool, err error) {
 	ctx, done := context.WithTimeoutCause(ctx, loadTimeout, fmt.Errorf("it took more than %s to load the session", loadTimeout))
 	defer done()
 	if err := closeNative(ctx, p, s); err != nil { // an agent may ignore new parameters for an open session

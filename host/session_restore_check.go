@@ -77,8 +77,8 @@ func (s *session) awaitQuiet(ctx context.Context, waitForRequest time.Duration) 
 	}
 }
 
-// request is a prompt that the agent has got.
-type request struct {
+// sentPrompt is a prompt that the agent has got.
+type sentPrompt struct {
 	text string // its last text; empty if the session has no such prompt
 	// maybeUnsaved means that the agent may have ended before it stored the prompt.
 	maybeUnsaved bool
@@ -86,23 +86,23 @@ type request struct {
 
 // lastRequest returns the newest prompt with a text that the agent has got. It skips slash commands, because agents
 // do not store them as they were sent.
-func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (last request, failed error) {
+func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (last sentPrompt, failed error) {
 	_, err := runsBack(ctx, c, thread, func(run event.Run) (stop bool) {
 		if hostRunKind(thread, run.RunID) != "" {
 			return false
 		}
 		var reached progress
 		reached, failed = progressOf(ctx, c, run)
-		if !reached.handed || reached.input.Answers() { // the agent got no prompt in this run
+		if !reached.agentGotInput || reached.input.Answers() { // the agent got no prompt in this run
 			return failed != nil
 		}
 		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {
-			last = request{text: text, maybeUnsaved: mayHaveDiedEarly(run, reached)}
+			last = sentPrompt{text: text, maybeUnsaved: mayHaveDiedEarly(run, reached)}
 		}
 		return last.text != ""
 	})
 	if err != nil {
-		return request{}, err
+		return sentPrompt{}, err
 	}
 	return last, failed
 }
@@ -110,5 +110,5 @@ func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (
 // mayHaveDiedEarly reports whether the agent may have died before it saved the prompt of a run.
 func mayHaveDiedEarly(run event.Run, reached progress) bool {
 	endedBadly := run.Status == event.StatusFailed || run.Status == event.StatusLost
-	return endedBadly || reached.silent && !run.Ended
+	return endedBadly || reached.agentSentNothing && !run.Ended
 }

@@ -16,10 +16,10 @@ const maxPendingBytes = 32 << 20
 // update handles an update of the agent about the session, and reports whether the update waits for a run. Only the
 // goroutine that reads from the agent calls it.
 func (s *session) update(raw json.RawMessage) (pending bool) {
-	// The open run can end between the read of s.open and the write. The loop then tries the next run, or buffers the update.
+	// The open run can end between the read of s.openRun and the write. The loop then tries the next run, or buffers the update.
 	for {
 		s.mu.Lock()
-		run := s.open
+		run := s.openRun
 		if run == nil {
 			defer s.mu.Unlock()
 			return s.bufferUpdate(raw)
@@ -30,8 +30,8 @@ func (s *session) update(raw json.RawMessage) (pending bool) {
 			return false
 		}
 		s.mu.Lock()
-		if s.open == run { // the run has ended without its turn
-			s.open = nil
+		if s.openRun == run { // the run has ended without its turn
+			s.openRun = nil
 		}
 		s.mu.Unlock()
 	}
@@ -68,7 +68,7 @@ func (s *session) attach(run *heldRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.flushLocked(run)
-	s.open, s.scribe = run, run.scribe
+	s.openRun, s.scribe = run, run.scribe
 }
 
 // flushTo gives a run only the updates that waited.
@@ -90,8 +90,8 @@ func (s *session) flushLocked(run *heldRun) {
 func (s *session) detach() *heldRun {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	run := s.open
-	s.open = nil
+	run := s.openRun
+	s.openRun = nil
 	return run
 }
 

@@ -89,8 +89,8 @@ func (h *Host) mayExecute(run event.Run) error {
 // resume works on a run that existed before this host acquired it. It either continues the run, or ends it.
 func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 	run := handle.Run()
-	reached, err := progressOf(h.ctx, h.cfg.Client, run)
-	held := h.newHeldRun(entry, handle, reached.input)
+	runProgress, err := progressOf(h.ctx, h.cfg.Client, run)
+	held := h.newHeldRun(entry, handle, runProgress.input)
 	h.activeRuns.setAcquired(entry, held)
 	if run.RetryOf != "" {
 		if err := held.fail(event.CodeNotRetryable, errRetry); err != nil && h.ctx.Err() == nil {
@@ -104,10 +104,10 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 		err = h.mayExecute(run)
 	}
 	// A background run has what the agent did without a prompt, so there is no request to finish.
-	background := isBackgroundRun(run) && !reached.input.Answers()
-	if err == nil && !background && !givesUp(&h.cfg, run, reached) {
-		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", reached.handed)
-		h.begin(held, task{handed: reached.handed})
+	background := isBackgroundRun(run) && !runProgress.input.Answers()
+	if err == nil && !background && !givesUp(&h.cfg, run, runProgress) {
+		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", runProgress.agentGotInput)
+		h.begin(held, task{agentGotInput: runProgress.agentGotInput})
 		return
 	}
 	h.log.Info("a run whose host died is ended", "run", run.RunID, "epoch", run.Epoch, "error", err)
@@ -118,14 +118,14 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 
 // givesUp reports whether a run must fail, because the agent of an earlier host has got its input, and either the configuration
 // forbids another attempt or too many hosts have tried.
-func givesUp(cfg *Config, run event.Run, reached progress) bool {
-	return reached.handed && (cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)
+func givesUp(cfg *Config, run event.Run, runProgress progress) bool {
+	return runProgress.agentGotInput && (cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)
 }
 
 // abandon ends a run whose host died. It does not release the run to let the cluster end it: a released run is free,
 // and the next host would take it over before the cluster can end it.
 func (h *Host) abandon(run *heldRun, background bool) error {
-	err := recall(h.ctx, h.cfg.Client, run)
+	err := closeUnfinishedWork(h.ctx, h.cfg.Client, run)
 	switch {
 	case err != nil:
 		h.log.Warn("the calls of a run that ends are not marked as interrupted", "run", run.id(), "error", err)

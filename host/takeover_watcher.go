@@ -102,7 +102,7 @@ func (w runWatcher) onBegun(c event.Change, localTurn *turn) {
 	}
 	isOnOtherHost := c.Holder != "" && c.Holder != w.cfg.Name
 	if isOnOtherHost && localTurn != nil {
-		w.spawn(localTurn.checkInterrupt) // that host may have got the decision for which this turn waits
+		w.spawn(localTurn.giveUpIfResumedElsewhere) // that host may have got the decision for which this turn waits
 	}
 }
 

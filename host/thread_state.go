@@ -43,10 +43,10 @@ func (state threadState) last() event.Run {
 
 // pending returns the agent's interrupts that have no decision in the log.
 func (state threadState) pending() []event.Interrupt {
-	return slices.DeleteFunc(slices.Clone(state.Interrupts), func(q event.Interrupt) bool {
-		interrupted, _ := interruptedRun(q.InterruptID)
+	return slices.DeleteFunc(slices.Clone(state.Interrupts), func(interrupt event.Interrupt) bool {
+		interrupted, _ := interruptedRun(interrupt.InterruptID)
 		// The id of an interrupt that a host has raised contains the id of its run. Other clients' interrupts have other ids.
-		return q.Status != event.InterruptPending || interrupted != q.RunID
+		return interrupt.Status != event.InterruptPending || interrupted != interrupt.RunID
 	})
 }
 
@@ -57,9 +57,9 @@ func (state threadState) openInterrupt(s *session) (event.Interrupt, bool) {
 	if t := s.currentTurn(); t != nil {
 		live = t.openInterrupt()
 	}
-	for _, q := range state.pending() {
-		if q.InterruptID == live || q.RunID == state.last().RunID {
-			return q, true
+	for _, interrupt := range state.pending() {
+		if interrupt.InterruptID == live || interrupt.RunID == state.last().RunID {
+			return interrupt, true
 		}
 	}
 	return event.Interrupt{}, false

@@ -17,25 +17,25 @@ import (
 // It writes to one run, and to one more run for each interrupt that is resumed during the turn. This file has its life from
 // the prompt to the last event.
 type turn struct {
-	h      *Host
-	s      *session
-	agent  *process
-	native string          // the agent's own id for the session
-	over   context.Context // ends with the turn
-	close  context.CancelFunc
+	host      *Host
+	session   *session
+	agent     *process
+	nativeID  string          // the agent's own id for the session
+	ctx       context.Context // ends with the turn
+	cancelCtx context.CancelFunc
 	// stuck is closed if the agent has ignored a stop, and other turns still need its process.
 	stuck chan struct{}
 	// releaseAgent says that this turn no longer needs the agent's process.
 	releaseAgent func()
 
-	mu          requestLock
-	run         *heldRun           // the newest run
-	openRequest *permissionRequest // the permission request that the client sees; nil: none
-	stopped     bool               // the agent was asked to end the turn
-	invalid     error              // a client's decision was invalid, so the turn was stopped; nil: none was
-	ending      bool               // the agent has finished, so the turn raises no more interrupts
-	done        bool               // the turn takes no more runs
-	resumed     chan struct{}      // signals that a decision has brought the next run, or that the turn was given up
+	mu              channelMutex
+	run             *heldRun           // the newest run
+	openRequest     *permissionRequest // the permission request that the client sees; nil: none
+	stopped         bool               // the agent was asked to end the turn
+	invalidDecision error              // a client's decision was invalid, so the turn was stopped; nil: none was
+	agentFinished   bool               // the agent has finished, so the turn raises no more interrupts
+	closed          bool               // the turn takes no more runs
+	resumed         chan struct{}      // signals that a decision has brought the next run, or that the turn was given up
 }
 
 // prompt sends a prompt to the agent, and writes the agent's output to the run.
@@ -46,7 +46,7 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 	// The updates that follow the response belong to the next turn, so the run is detached before the next message is read.
 	var runAtResponse atomic.Pointer[heldRun]
 	onResponse := func(json.RawMessage) { runAtResponse.Store(s.detach()) }
-	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.native, "prompt": prompt}, onResponse)
+	response, err := agent.Call(h.ctx, "session/prompt", map[string]any{"sessionId": t.nativeID, "prompt": prompt}, onResponse)
 	// The prompt has brought the agent the earlier conversation, so later prompts need not.
 	if err == nil && run.bringsHistory && !t.isStopped() {
 		if _, err := h.records.change(h.ctx, s, func(r *record) { r.NeedsHistory = false }); err != nil {
@@ -59,21 +59,21 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 // newTurn begins a turn with its first run. The caller holds the session's turnLock, and must end the turn.
 func (h *Host) newTurn(agent *process, run *heldRun) *turn {
 	t := &turn{
-		h:            h,
-		s:            run.session,
+		host:         h,
+		session:      run.session,
 		agent:        agent,
-		native:       run.session.nativeID(),
+		nativeID:     run.session.nativeID(),
 		stuck:        make(chan struct{}),
 		releaseAgent: sync.OnceFunc(func() { h.unstuckTurns.Add(-1) }),
-		mu:           newRequestLock(),
+		mu:           newChannelMutex(),
 		resumed:      make(chan struct{}, 1),
 	}
-	t.over, t.close = context.WithCancel(h.ctx)
+	t.ctx, t.cancelCtx = context.WithCancel(h.ctx)
 	h.runningTurns.Add(1)
 	h.unstuckTurns.Add(1)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.s.setTurn(t)
+	t.session.setTurn(t)
 	t.attachRun(run)
 	t.raiseInterrupt()
 	return t
@@ -95,12 +95,12 @@ func (t *turn) attachRun(run *heldRun) {
 	if t.stopped {
 		run.write(markStop)
 	}
-	t.s.attach(run)
+	t.session.attach(run)
 }
 
 // conclude ends the turn's last run with the agent's response. run is nil if no run was open when the response came.
 func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error {
-	if t.h.ctx.Err() != nil {
+	if t.host.ctx.Err() != nil {
 		return nil // the run was released
 	}
 	if run == nil {
@@ -115,8 +115,8 @@ func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error
 // endLastRun writes the outcome of the turn to its last run.
 func (t *turn) endLastRun(run *heldRun, response json.RawMessage, err error) error {
 	t.mu.Lock()
-	t.done = true
-	stopped, invalid := t.stopped, t.invalid
+	t.closed = true
+	stopped, invalid := t.stopped, t.invalidDecision
 	t.mu.Unlock()
 	cause := context.Cause(run.ctx)
 	switch {
@@ -140,13 +140,13 @@ func (t *turn) endLastRun(run *heldRun, response json.RawMessage, err error) err
 // end detaches the turn, so that nobody can reach it any more.
 func (t *turn) end() {
 	t.mu.Lock()
-	t.done = true
+	t.closed = true
 	if t.stopped {
-		t.dismiss()
+		t.cancelPermissionRequests()
 	}
 	t.mu.Unlock()
-	t.s.setTurn(nil)
-	t.close()
+	t.session.setTurn(nil)
+	t.cancelCtx()
 	t.releaseAgent()
-	t.h.runningTurns.Add(-1)
+	t.host.runningTurns.Add(-1)
 }

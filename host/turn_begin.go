@@ -18,10 +18,10 @@ type task struct {
 	prompt json.RawMessage
 	// record is the record of the session, if it was read already.
 	record *record
-	// orderly means that the run is new, and that the turn before it has left nothing unfinished.
-	orderly bool
-	// handed means that an earlier host has given the run's input to the agent.
-	handed bool
+	// needsNoCleanup means that the run is new, and that the turn before it has left nothing unfinished.
+	needsNoCleanup bool
+	// agentGotInput means that an earlier host has given the run's input to the agent.
+	agentGotInput bool
 }
 
 // begin starts the work on a run. If the run has the decision for which the session's turn waits, that turn gets it. Otherwise the
@@ -33,7 +33,7 @@ func (h *Host) begin(run *heldRun, job task) {
 		}
 		// The cluster has cancelled the open interrupt in order to start this run. The waiting turn will get no decision, so it ends.
 		if t.cancelledFor(run) {
-			t.leave()
+			t.giveUp()
 		}
 		if t.openInterrupt() != "" { // the turn ends only after somebody has decided
 			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for a decision on an interrupt")) // if this fails, the run no longer belongs to this host
@@ -52,7 +52,7 @@ func (h *Host) work(run *heldRun, job task) error {
 	select {
 	case <-s.turnLock.free:
 		defer s.turnLock.unlock()
-		if job.orderly {
+		if job.needsNoCleanup {
 			run.scribe = s.nextScribe(run.id(), run.handle.Epoch())
 		}
 	case <-s.turnIsStuck():

@@ -43,8 +43,8 @@ var errNoPrompt = &failure{"no_prompt", errors.New("the last message in the run'
 // has been stopped.
 func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error) {
 	s, ctx := run.session, run.ctx
-	if !job.orderly {
-		if err := recall(h.ctx, h.cfg.Client, run); err != nil {
+	if !job.needsNoCleanup {
+		if err := closeUnfinishedWork(h.ctx, h.cfg.Client, run); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -68,7 +68,7 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	}
 	run.bringsHistory = stored.NeedsHistory
 	if run.bringsHistory {
-		prompt, err = withConversation(ctx, h.cfg.Client, run, prompt, job.handed)
+		prompt, err = withConversation(ctx, h.cfg.Client, run, prompt, job.agentGotInput)
 	}
 	return p, prompt, err
 }
@@ -92,8 +92,8 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 		}
 	}
 	// An input must not be sent twice. And the process that asked for the decision is gone, so the new one gets it as a text.
-	if decision != nil || job.handed {
-		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(decision, !job.handed))), nil
+	if decision != nil || job.agentGotInput {
+		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(decision, !job.agentGotInput))), nil
 	}
 	prompt := job.prompt
 	if prompt == nil {
@@ -125,10 +125,10 @@ func decisionIn(run *heldRun) (json.RawMessage, error) {
 	return decision, nil
 }
 
-// recall cleans up before a run continues or begins. It reads the events since the last turn that has completed: those of the run
-// itself, of the earlier runs of its turn, and of turns that have failed or were stopped. From them, the run's scribe learns which
-// tool calls have no result. Then recall closes the open messages, and gives each of these calls the result "interrupted".
-func recall(ctx context.Context, c *client.Client, run *heldRun) error {
+// closeUnfinishedWork cleans up before a run continues or begins. It reads the events since the last turn that has completed: those
+// of the run itself, of the earlier runs of its turn, and of turns that have failed or were stopped. From them, the run's scribe
+// learns which tool calls have no result. Then it closes the open messages, and gives each of these calls the result "interrupted".
+func closeUnfinishedWork(ctx context.Context, c *client.Client, run *heldRun) error {
 	isEnd := completesTurn
 	// For a run with a decision, the search also ends at a stopped turn, so that the decision cannot apply to that turn's interrupt.
 	if run.input.Answers() {

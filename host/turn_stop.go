@@ -25,12 +25,12 @@ func (t *turn) stop() {
 }
 
 func (t *turn) stopLocked() {
-	if t.stopped || t.done {
+	if t.stopped || t.closed {
 		return
 	}
 	t.stopped = true
 	t.run.write(markStop)
-	t.h.spawn(t.repeatCancel)
+	t.host.spawn(t.repeatCancel)
 }
 
 // repeatCancel sends session/cancel until the turn ends. An agent ignores one that overtakes the prompt.
@@ -40,7 +40,7 @@ func (t *turn) repeatCancel() {
 	for {
 		t.sendCancel()
 		select {
-		case <-t.over.Done():
+		case <-t.ctx.Done():
 			return
 		case <-time.After(time.Second):
 		}
@@ -48,8 +48,8 @@ func (t *turn) repeatCancel() {
 			continue
 		}
 		t.releaseAgent()
-		if t.h.unstuckTurns.Load() == 0 {
-			t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)
+		if t.host.unstuckTurns.Load() == 0 {
+			t.host.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.session.id)
 			t.agent.kill()
 			return
 		}
@@ -60,11 +60,11 @@ func (t *turn) repeatCancel() {
 // sendCancel sends one session/cancel, and then cancels the turn's permission requests. In the other order, the agent would take
 // these responses for rejections.
 func (t *turn) sendCancel() {
-	_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
+	_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.nativeID}) // the agent may have ended
 	t.mu.Lock()
-	t.dismiss()
+	t.cancelPermissionRequests()
 	t.mu.Unlock()
-	t.s.signalActivity()
+	t.session.signalActivity()
 }
 
 // markStop tells a run's scribe, which translates the agent's updates, that the turn was stopped. It writes no event.
@@ -82,5 +82,5 @@ func (t *turn) isStopped() bool {
 func (t *turn) isEnding() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.ending || t.done
+	return t.agentFinished || t.closed
 }
