@@ -17,34 +17,34 @@ import "slices"
 // All of this needs [event.RetryNote.ByCancel]. Without it, each cancel counts as a failure at the position of its record.
 
 // applyWithCancels updates the step with its next record, as [stepCall.apply] does, and also tracks cancels.
-func (c *stepCall) applyWithCancels(m *retryRecord, position int) {
+func (c *stepCall) applyWithCancels(rec *retryRecord, position int) {
 	switch {
-	case m.kind == cancel:
-		c.applyCancel(m, position)
-	case c.hasCancel() && m.kind == success: // the function of the scope has never got this result
-		c.result = m
-	case c.hasCancel() && m.kind.isOutcome():
-		c.failures = append(c.failures, m)
+	case rec.kind == cancel:
+		c.applyCancel(rec, position)
+	case c.hasCancel() && rec.kind == success: // the function of the scope has never got this result
+		c.result = rec
+	case c.hasCancel() && rec.kind.isOutcome():
+		c.failures = append(c.failures, rec)
 	default:
-		c.apply(m, position)
-		if m.cancelled {
-			c.cancel, c.cancelledAfter = m, c.in.byName[m.cancelledAfter]
+		c.apply(rec, position)
+		if rec.cancelled {
+			c.cancel, c.cancelledAfter = rec, c.parent.byName[rec.cancelledAfter]
 		}
 	}
 }
 
 // applyCancel applies the record of a cancel. The function of the scope never gets the step's outcome, even if that was stored.
-func (c *stepCall) applyCancel(m *retryRecord, position int) {
-	s := c.in
+func (c *stepCall) applyCancel(rec *retryRecord, position int) {
+	s := c.parent
 	if at := slices.Index(s.outcomes, c); at >= 0 {
 		s.outcomes = slices.Delete(s.outcomes, at, at+1)
 		for _, later := range s.outcomes[at:] {
 			later.ended.results--
 		}
 	}
-	c.failures, c.cancel, c.ended = append(c.failures, m), m, moment{position, len(s.outcomes)}
-	if m.seen >= 0 {
-		c.ended.results = min(m.seen, len(s.outcomes))
+	c.failures, c.cancel, c.ended = append(c.failures, rec), rec, moment{position, len(s.outcomes)}
+	if rec.seen >= 0 {
+		c.ended.results = min(rec.seen, len(s.outcomes))
 	}
 	c.cancelledAfter = s.outcomeBefore(c.ended)
 }

@@ -9,11 +9,12 @@
 // again. The effect belongs to the tool call and not to that run, so the next run must not repeat it. [Find] tells the host of
 // the next run what has begun, what has finished, and what may run again. Begin with steps_after_interrupt.go.
 //
-//	interrupts.go      decides which runs count
-//	record_parsing.go  reads the records of one run
-//	tool_calls.go      finds the tool calls to which they belong
-//	step_merge.go            merges the records of several runs
-//	record_loading.go  reads their content, and builds the result
+//	interrupts.go       decides which runs count
+//	run_journal.go      reads the records of one run
+//	tool_calls.go       finds the tool calls to which they belong
+//	tool_decisions.go   compares the decisions of two runs about a call
+//	step_merge.go       merges the records of several runs
+//	continued_steps.go  builds the result
 //
 // # Retries
 //
@@ -21,10 +22,48 @@
 // [PlanRetry] says whether there can be a retry. To undo a record means to leave it out, so that its step runs again. Begin
 // with retry.go.
 //
-//	failed_runs.go       reads the records
-//	scope_tree.go        arranges them in a tree
+//	failed_runs.go       goes through the chain, and reads each run with failed_run_events.go and retry_record.go
+//	scope_tree.go        arranges the records in a tree, with step_call.go and cancelled_steps.go
 //	failure_cause.go     finds the failures that have ended the agent
-//	handled_failures.go  finds the steps without which the agent has gone on, together with cancelled_steps.go
-//	retry_undo.go        decides what runs again
+//	handled_failures.go  finds the steps without which the agent has gone on, from the evidence of scope_progress.go
+//	steps_to_rerun.go    decides what runs again
+//	retry_undo.go        marks the records of these steps
+//	retry_report.go      lists the steps that run again, and those that stay by a guess
 //	retry_from_step.go   goes back to a step, with what timeline.go has recorded
+//
+// Both cases use record_parsing.go, record_content.go and step_names.go.
+//
+// # What a retry leaves out
+//
+// A scope is the agent's function, or the function of one step. A wait is a step that
+// waits until a time. These are fields of step records: "by" names the steps whose errors an exception wraps, "seen" counts the results
+// that the caller had got, and "late" marks a step that began after its caller had thrown.
+//
+// A failure with the code result_not_stored stays, unless it has by or runId. The node leaves out each other failure,
+// cancel and interruption, unless a step of the same scope was called after it and has finished, or has a finished step
+// inside. Steps that were called after such a failure are optional: the agent need not call them. They count as attempts
+// and keep their results, but seen does not count these results.
+//
+// From level 10 on, the retry's metadata has byCause, and these rules apply, too:
+//
+//   - The failures in by are always left out. Without by, the node leaves out the last failure whose text the exception
+//     quotes. If there is none, it takes the last failure outside tools, unless the exception is a fault in the code.
+//   - A step with late does not make an earlier failure stay.
+//   - A step keeps its failure if it has lost a race against a wait that began with it, and the agent went on. Its child is
+//     not continued.
+//   - Waits that were open are left out, so they start again. A run that was only lost keeps them.
+//
+// From level 16 on, the metadata has byCancel, and these rules apply, too:
+//
+//   - A cancel is left out if it came after a failure that is left out. So is the failure of a function whose context such a
+//     failure has cancelled.
+//   - If the program says that a step has lost a race, the step keeps its failure or its cancel. Its child is not continued.
+//   - A wait that is over stays if the program has reacted to it.
+//   - With retryKept, the failures that stay only by a guess are left out.
+//   - Calls and cancels for which other steps wait say how long their host has needed.
+//   - Optional records have the field turn. Hosts hand over their results in that order, and only then start such a step again.
+//
+// metadata["runlog.retry"] of the new RUN_STARTED lists the messages and calls that the failed run left open, and
+// projections withdraw them. With from, it lists all that came after the first start of that step. If two of these calls
+// had the same id, calls has the id twice. Of the later records, only the begin records of functions stay, as optional.
 package earlier

@@ -68,9 +68,8 @@ func (s *scope) causes(e exception) (causes []*stepCall) {
 // failure counts that the agent has seen. The result has at most one step.
 func (s *scope) hiddenCause(e exception, anyFailure bool) []*stepCall {
 	return s.lastFailed(func(c *stepCall) bool {
-		_, isTool := callOf(c.name)
 		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.isGivenUp()
-		return wasSeen && (anyFailure || e.deliberate && !isTool && !isPackageStep(c.name))
+		return wasSeen && (anyFailure || e.deliberate && !isToolStep(c.name) && !isPackageStep(c.name))
 	})
 }
 
@@ -86,9 +85,9 @@ func (s *scope) lastFailed(matches func(*stepCall) bool) (last []*stepCall) {
 
 // thrown returns what the function of a failed step has thrown.
 func (c *stepCall) thrown() exception {
-	for _, m := range slices.Backward(c.failures) {
-		if m.kind == failure {
-			return m.thrown
+	for _, rec := range slices.Backward(c.failures) {
+		if rec.kind == failure {
+			return rec.thrown
 		}
 	}
 	return exception{}
@@ -115,7 +114,7 @@ func (s *scope) describeFailure(e *scopeFailure, causes []*stepCall) {
 		if e.laterStep != "" || len(causes) == 0 {
 			return
 		}
-		if c.ordered && !c.afterThrow && c.called.after(causes[0].ended) && !slices.Contains(causes, c) && !isPackageStep(c.name) {
+		if c.isRequired && !c.afterThrow && c.called.after(causes[0].ended) && !slices.Contains(causes, c) && !isPackageStep(c.name) {
 			e.laterStep = c.name
 		}
 	}
@@ -124,18 +123,11 @@ func (s *scope) describeFailure(e *scopeFailure, causes []*stepCall) {
 // openSteps returns the innermost steps of a scope that have no end.
 func (s *scope) openSteps() (names []string) {
 	for _, c := range s.calls {
-		if inner := c.inner.openSteps(); c.open() && len(inner) > 0 {
+		if inner := c.inner.openSteps(); c.isOpen() && len(inner) > 0 {
 			names = append(names, inner...)
-		} else if c.open() && c.ordered && !c.timer {
+		} else if c.isOpen() && c.isRequired && !c.isWait {
 			names = append(names, c.name)
 		}
 	}
 	return names
-}
-
-// isPackageStep reports whether one of runlog's client packages has made the step for its own bookkeeping. Such a step has no effect.
-// Its name begins with "%". A user's name can also begin so, but only with %25, %2F or %23, the escapes of "%", "/" and "#".
-func isPackageStep(name string) bool {
-	rest, escaped := strings.CutPrefix(lastPart(name), "%")
-	return escaped && !strings.HasPrefix(rest, "25") && !strings.HasPrefix(rest, "2F") && !strings.HasPrefix(rest, "23")
 }

@@ -24,9 +24,9 @@ func IsIdle(log Log, r *Run) (idle bool, err error) {
 func showsWork(r *Run, e event.Record) bool {
 	if event.IsStepRecord(e.Raw) {
 		content := scan.Member(e.Raw, "event")
-		m := parseRetryRecord(r, content, e.Offset)
+		rec := parseRetryRecord(r, content, e.Offset)
 		// A record with "takes" says that the run has taken a message from its inbox.
-		return m != nil && !isPreparation(m.name) || scan.Member(content, "takes") != nil
+		return rec != nil && !isPreparation(rec.name) || scan.Member(content, "takes") != nil
 	}
 	switch textOf(e.Raw, "type") {
 	case "RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "CUSTOM", "RAW", "STATE_SNAPSHOT", "STATE_DELTA":
@@ -55,15 +55,15 @@ func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinis
 		return nil, nil, err
 	}
 	open := map[string]bool{}
-	for _, m := range t.timeline.records {
-		open[m.name] = true
+	for _, rec := range t.timeline.records {
+		open[rec.name] = true
 	}
-	for _, m := range t.records {
-		if m.kind.isOutcome() {
-			delete(open, m.name)
+	for _, rec := range t.records {
+		if rec.kind.isOutcome() {
+			delete(open, rec.name)
 		}
-		if m.null && !isPackageStep(m.name) {
-			void = append(void, m.name)
+		if rec.hasNullValue && !isPackageStep(rec.name) {
+			void = append(void, rec.name)
 		}
 	}
 	return sortedIDs(open), void, nil

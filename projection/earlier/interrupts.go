@@ -34,27 +34,30 @@ func (a decision) equals(b decision) bool {
 }
 
 func (a decision) approves() bool {
-	return a.status == string(event.InterruptResolved) && (string(a.payload) == "true" || string(scan.Member(a.payload, "approved")) == "true")
+	return a.status == string(event.InterruptResolved) && (string(a.payload) == "true" || isTrue(a.payload, "approved"))
 }
 
 // interruptHistory has the interrupts and decisions of a thread at the start of the present run.
 type interruptHistory struct {
 	present   *Run
 	branch    map[*Run]bool
-	ended     []*Run              // before the start, in order of creation
-	decisions map[*Run][]decision // of these runs and of the present one, sorted by id
+	ended     []*Run                // before the start, in order of creation
+	decisions map[*Run][]decision   // of these runs and of the present one, sorted by id
+	byID      map[string]*interrupt // the newest interrupt with each id
+	recent    map[*Run]bool         // the runs that have raised interrupts since the last completed run
 }
 
 // readInterruptHistory repeats what the state machine did with the interrupts until the present run started. The state machine
 // itself knows only the current status, and forgets an interrupt whose id is used again.
 func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory, error) {
-	h := &interruptHistory{present: present, branch: present.branch(), decisions: map[*Run][]decision{}}
+	h := &interruptHistory{
+		present: present, branch: present.branch(),
+		decisions: map[*Run][]decision{}, byID: map[string]*interrupt{}, recent: map[*Run]bool{},
+	}
 	start := event.Time(math.MaxInt64)
 	if err := log.Read(present, 0, func(r event.Record) bool { start = r.Time; return false }); err != nil {
 		return nil, err
 	}
-	byID := map[string]*interrupt{}
-	recent := map[*Run]bool{} // the runs that raised interrupts since the last completed run
 	at := slices.Index(runs, present)
 	for i, r := range runs {
 		// A newer run can be over before the start, if the present run was created without its RUN_STARTED.
@@ -62,32 +65,41 @@ func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory
 		if i == at || i > at && !ended {
 			continue
 		}
-		decisions, err := readDecisions(log, r, byID)
-		if err != nil {
+		if err := h.addRun(log, r, ended); err != nil {
 			return nil, err
-		}
-		if !ended || !r.failed() {
-			for _, a := range decisions {
-				byID[a.id].close()
-			}
-		}
-		if !ended {
-			continue
-		}
-		h.ended, h.decisions[r] = append(h.ended, r), decisions
-		switch r.Status {
-		case event.StatusCompleted:
-			clear(recent)
-		case event.StatusWaiting:
-			if err := readInterrupts(log, r, byID, recent); err != nil {
-				return nil, err
-			}
-			recent[r] = true
 		}
 	}
 	var err error
-	h.decisions[present], err = readDecisions(log, present, byID)
+	h.decisions[present], err = readDecisions(log, present, h.byID)
 	return h, err
+}
+
+// addRun applies the decisions and the interrupts of the thread's next run. ended says that it was over when the present run started.
+func (h *interruptHistory) addRun(log Log, r *Run, ended bool) error {
+	decisions, err := readDecisions(log, r, h.byID)
+	if err != nil {
+		return err
+	}
+	if !ended || !r.failed() {
+		for _, d := range decisions {
+			h.byID[d.id].close()
+		}
+	}
+	if !ended {
+		return nil
+	}
+	h.ended = append(h.ended, r)
+	h.decisions[r] = decisions
+	switch r.Status {
+	case event.StatusCompleted:
+		clear(h.recent)
+	case event.StatusWaiting:
+		if err := readInterrupts(log, r, h.byID, h.recent); err != nil {
+			return err
+		}
+		h.recent[r] = true
+	}
+	return nil
 }
 
 // close closes the interrupt, and those that it repeats. It does nothing for nil.

@@ -36,32 +36,32 @@ const graphPrefix = "%graph"
 // PlanCut is [PlanRetry] for a retry from the step note.From. Its caller must check two things: none of [Cut.Steps] may have a child run,
 // and the retry must be forced if [Cut.LaterStep] is set.
 func PlanCut(log Log, chain []*Run, id event.RunID, note event.RetryNote) (event.RetryPlan, Cut, error) {
-	t, err := readChainToPlan(log, chain, note)
+	history, err := readChainToPlan(log, chain, note)
 	if err != nil {
 		return event.RetryPlan{}, Cut{}, err
 	}
-	return event.RetryPlan{Input: t.inputOfRetry(id, chain[len(chain)-1].ID), Leftover: t.cut.leftover}, t.cut, nil
+	return event.RetryPlan{Input: history.inputOfRetry(id, chain[len(chain)-1].ID), Leftover: history.cut.leftover}, history.cut, nil
 }
 
 // CanCutAt reports whether a name is that of a top-level step of the agent itself.
 func CanCutAt(name string) bool { return scopeOf(name) == "" && !isPackageStep(name) }
 
 // rewindToCut removes what lies after the cut. resumes says that the chain began by resuming an interrupt.
-func (t *chainHistory) rewindToCut(resumes bool) error {
-	from, records := t.note.From, t.timeline.records
-	at := slices.IndexFunc(records, func(m *retryRecord) bool { return m.name == from && m.begins() && !m.behindCut })
+func (history *chainHistory) rewindToCut(resumes bool) error {
+	from, records := history.note.From, history.timeline.records
+	at := slices.IndexFunc(records, func(rec *retryRecord) bool { return rec.name == from && rec.begins() && !rec.behindCut })
 	if at < 0 || !CanCutAt(from) {
 		return &event.NotRetryable{Reason: event.RetryNoSuchStep, Step: from}
 	}
-	if step, stays := t.irreversibleAfter(at, resumes); stays {
+	if step, stays := history.irreversibleAfter(at, resumes); stays {
 		return &event.NotRetryable{Reason: event.RetryCannotUndo, Step: step}
 	}
-	t.cut, t.undone = describeCut(from, records[at:]), undoPlan{}
-	t.cut.leftover = event.Leftover{Messages: t.withdrawMessages(at), Calls: t.withdrawCalls(at)}
-	t.records = t.timeline.rewind(at)
-	for _, m := range t.records {
-		if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() && t.timeline.lastUse(id) != nil {
-			t.results[id] = t.timeline.lastUse(id).hasResult // its failure can have come back
+	history.cut, history.plan = describeCut(from, records[at:]), undoPlan{}
+	history.cut.leftover = event.Leftover{Messages: history.withdrawMessages(at), Calls: history.withdrawCalls(at)}
+	history.records = history.timeline.rewind(at)
+	for _, rec := range history.records {
+		if id, isTool := callOf(rec.name); isTool && rec.kind.isOutcome() && history.timeline.lastUse(id) != nil {
+			history.results[id] = history.timeline.lastUse(id).hasResult // its failure can have come back
 		}
 	}
 	return nil
@@ -69,69 +69,69 @@ func (t *chainHistory) rewindToCut(resumes bool) error {
 
 // irreversibleAfter looks for something after the cut that cannot happen again: a checkpoint of LangGraph, the result of a tool
 // whose call precedes the cut, or a message that was taken from the inbox. step is empty in the last case.
-func (t *chainHistory) irreversibleAfter(at int, resumes bool) (step string, found bool) {
-	for _, m := range t.timeline.records[at:] {
-		id, isTool := callOf(m.name)
-		uses := t.timeline.calls[id]
-		wasApproved := len(uses) == 0 && resumes && scopeOf(m.name) == "" // its call is in a run before the chain
+func (history *chainHistory) irreversibleAfter(at int, resumes bool) (step string, found bool) {
+	for _, rec := range history.timeline.records[at:] {
+		id, isTool := callOf(rec.name)
+		uses := history.timeline.calls[id]
+		wasApproved := len(uses) == 0 && resumes && scopeOf(rec.name) == "" // its call is in a run before the chain
 		calledBeforeCut := len(uses) > 0 && uses[len(uses)-1].madeAt <= at
 		switch {
-		case strings.HasPrefix(m.name, graphPrefix):
-			return m.name, true
-		case !isTool || m.kind != success: // readers can get the result of a tool later than its record
+		case strings.HasPrefix(rec.name, graphPrefix):
+			return rec.name, true
+		case !isTool || rec.kind != success: // readers can get the result of a tool later than its record
 		case wasApproved, calledBeforeCut:
-			return m.name, true
+			return rec.name, true
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.timeline.calls)) {
-		if slices.ContainsFunc(t.timeline.calls[id], func(u *callUse) bool { return u.madeAt <= at && u.resultAt > at }) {
+	for _, id := range slices.Sorted(maps.Keys(history.timeline.calls)) {
+		if slices.ContainsFunc(history.timeline.calls[id], func(u *callUse) bool { return u.madeAt <= at && u.resultAt > at }) {
 			return toolPrefix + id, true
 		}
 	}
-	return "", t.timeline.takenAt > at
+	return "", history.timeline.takenAt > at
 }
 
 // describeCut lists the steps that have records after the cut at the step from.
 func describeCut(from string, after []*retryRecord) (cut Cut) {
 	listed := map[string]bool{}
-	for _, m := range after {
-		if m.behindCut || isPackageStep(m.name) {
+	for _, rec := range after {
+		if rec.behindCut || isPackageStep(rec.name) {
 			continue
 		}
-		if !listed[m.name] {
-			listed[m.name], cut.Steps = true, append(cut.Steps, m.name)
+		if !listed[rec.name] {
+			listed[rec.name] = true
+			cut.Steps = append(cut.Steps, rec.name)
 		}
-		_, isTool := callOf(m.name)
-		isEffect := m.begins() && isTool && m.name != from || m.once || m.kind == interruption
-		isOutside := !strings.HasPrefix(m.name+"/", from+"/")
-		if cut.LaterStep == "" && (isEffect || isOutside && m.kind == success) {
-			cut.LaterStep = m.name
+		isEffect := rec.begins() && isToolStep(rec.name) && rec.name != from || rec.mustNotRepeat || rec.kind == interruption
+		isOutside := !strings.HasPrefix(rec.name+"/", from+"/")
+		if cut.LaterStep == "" && (isEffect || isOutside && rec.kind == success) {
+			cut.LaterStep = rec.name
 		}
 	}
 	return cut
 }
 
 // withdrawMessages returns the ids of the messages that were not complete at the cut. The retry removes them from the transcript.
-func (t *chainHistory) withdrawMessages(at int) []string {
-	for id, last := range t.timeline.messages {
+func (history *chainHistory) withdrawMessages(at int) []string {
+	for id, last := range history.timeline.messages {
 		if last > at {
-			t.openMessages[id] = true
-			delete(t.timeline.messages, id)
+			history.openMessages[id] = true
+			delete(history.timeline.messages, id)
 		}
 	}
-	return sortedIDs(t.openMessages)
+	return sortedIDs(history.openMessages)
 }
 
 // withdrawCalls returns the id of each call that was not complete at the cut.
-func (t *chainHistory) withdrawCalls(at int) (ids []string) {
-	for id, uses := range t.timeline.calls {
+func (history *chainHistory) withdrawCalls(at int) (ids []string) {
+	for id, uses := range history.timeline.calls {
 		for i, use := range slices.Backward(uses) {
-			if isOpen := t.openCalls[id] && i == len(uses)-1; isOpen || use.madeAt > at {
+			if isOpen := history.openCalls[id] && i == len(uses)-1; isOpen || use.madeAt > at {
 				ids = append(ids, id)
-				t.timeline.withdraw(id)
+				history.timeline.withdraw(id)
 				// The id now refers to its previous use, which has a result.
-				t.calls[id] = i > 0 && uses[i-1].madeAt > 0
-				t.results[id] = i > 0
+				history.calls[id] = i > 0 && uses[i-1].madeAt > 0
+				history.results[id] = i > 0
 			}
 		}
 	}

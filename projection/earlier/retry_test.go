@@ -232,7 +232,7 @@ func FuzzRetried(f *testing.F) {
 			if !json.Valid([]byte(content)) {
 				return
 			}
-			if m := parseRetryRecord(nil, []byte(strings.TrimSpace(content)), 0); m != nil && m.kind == success && !m.empty {
+			if rec := parseRetryRecord(nil, []byte(strings.TrimSpace(content)), 0); rec != nil && rec.kind == success && !rec.hasEmptyValue {
 				finished++
 			}
 		}
@@ -242,7 +242,7 @@ func FuzzRetried(f *testing.F) {
 			if json.Unmarshal(r.Event, &fields) != nil || fields["usage"] != nil {
 				t.Fatalf("%s", r.Event)
 			}
-			if m := parseRetryRecord(nil, r.Event, 0); m.kind == success && !m.empty {
+			if rec := parseRetryRecord(nil, r.Event, 0); rec.kind == success && !rec.hasEmptyValue {
 				finished--
 			}
 		}

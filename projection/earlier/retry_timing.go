@@ -30,20 +30,20 @@ type scopeTime struct {
 	open    map[string]bool // the steps that have begun, and have no later record
 }
 
-// setElapsedMs sets m.ms to the time since the host's first record in m's scope. It does so only for a record that other steps may wait
+// setElapsedMs sets rec.elapsedMs to the time since the host's first record in rec's scope. It does so only for a record that other steps may wait
 // for: a cancel, or the begin of a step that overlaps with others.
-func (p hostTimes) setElapsedMs(m *retryRecord, e event.Record) {
-	key := hostScope{e.Epoch, scopeOf(m.name)}
+func (p hostTimes) setElapsedMs(rec *retryRecord, e event.Record) {
+	key := hostScope{e.Epoch, scopeOf(rec.name)}
 	if p[key] == nil {
 		p[key] = &scopeTime{entered: e.Time, open: map[string]bool{}}
 	}
 	s := p[key]
-	delete(s.open, m.name)
-	if m.kind == cancel || m.begins() && (len(s.open) > 0 || m.seen >= 0) {
-		m.ms = int64(e.Time - s.entered)
+	delete(s.open, rec.name)
+	if rec.kind == cancel || rec.begins() && (len(s.open) > 0 || rec.seen >= 0) {
+		rec.elapsedMs = int64(e.Time - s.entered)
 	}
-	if m.kind == begin {
-		s.open[m.name] = true
+	if rec.kind == begin {
+		s.open[rec.name] = true
 	}
 }
 

@@ -1,133 +1,95 @@
 package earlier
 
 import (
-	"math"
 	"slices"
 
 	"github.com/runlog/runlog/event"
 )
 
 // A retry replays the step records of the failed runs. To "undo" a record means to leave it out, so that its step runs again. This file
-// decides which records are undone, one scope at a time. A scope is the agent's function, or the function of one step.
+// marks these records, one scope at a time. A scope is the agent's function, or the function of one step.
 //
-// The steps whose failures have ended the agent run again. Any other failed step runs again too, unless the agent has continued without
-// it: see handled_failures.go. Cancels and interruptions count as failures. A step whose function has returned never runs again.
-//
-// Steps that were called after an undone failure become "optional": the retry need not call them, because it may take another path.
+// For example, an agent calls "fetch", which succeeds. It calls "charge", which fails, then calls "log" and throws. The retry keeps
+// the result of "fetch", and undoes the failure of "charge". "log" becomes optional: the agent need not call it, because the retry may
+// take another path.
 
-// never is a moment after all records. As the moment of a failure, it means that there is none.
-var never = moment{math.MaxInt, math.MaxInt}
-
-// undoPlan sets undone and optional in the records of failed runs.
+// undoPlan marks the records of failed runs as undone or optional.
 type undoPlan struct {
-	note event.RetryNote
-	lost bool // the run has only lacked a host, so its waits go on
-
-	// These are the result.
-	outrun    []string          // the steps without an outcome that have lost a race, or may have
-	doubts    event.RetryDoubts // the steps that stay only by a guess
-	continued []string          // the steps that run again, or go on
+	note       event.RetryNote // the options of the retry
+	lackedHost bool            // the run has ended only because it had no host
+	report     undoReport
 }
 
-// undo marks the records of a scope whose function runs again, and recurses into the steps that run again. causes are the steps whose
-// failures have ended the function. If the step around the scope was cancelled, since is the position of the failure that may have
-// caused that cancel. Otherwise it is never.position.
-func (u *undoPlan) undo(s *scope, causes []*stepCall, since int) {
-	h := s.handling(causes, u.note)
-	again, first := u.choose(s, h, causes, since)
-	for _, c := range s.calls {
-		if !again[c] {
-			continue
-		}
-		for _, m := range c.failures {
-			m.undone = true
-		}
-		var inner []*stepCall
-		if slices.Contains(causes, c) {
-			inner = c.inner.causes(c.thrown())
-		}
-		if c.isCancelled() {
-			u.undo(&c.inner, inner, min(since, first.position))
-		} else {
-			u.undo(&c.inner, inner, never.position)
+// undo marks the records of a scope whose function runs again. causes are the steps whose failures have ended that function. If the
+// step around the scope was cancelled, outerFailure is the position of the failure that may have caused that. Otherwise it is
+// never.position.
+func (u *undoPlan) undo(s *scope, causes []*stepCall, outerFailure int) {
+	progress := progressOf(s, causes, u.note)
+	reruns := chooseReruns(s, progress, outerFailure)
+	u.report.addScope(s, reruns, u.note)
+	for _, step := range s.calls {
+		if reruns.chosen[step] {
+			u.undoStep(step, slices.Contains(causes, step), min(outerFailure, reruns.firstFailure.position))
 		}
 	}
-	for _, c := range s.calls {
-		if c.begun && (u.note.ByCause || !c.hasFinishedStep) && c.called.after(first) {
-			for _, m := range c.records {
-				m.optional = true
-			}
+	for _, step := range s.calls {
+		if u.becomesOptional(step, reruns.firstFailure) {
+			step.markOptional()
 		}
-		// A deadline that has passed meanwhile must not win against the step that is tried again.
-		hasPassed := c.isOver() && c.ended.position > first.position && !h.hasReactedTo(c)
-		isOpen := again[c] && c.timer && c.result == nil && (!u.lost || first != never)
-		if (hasPassed || isOpen) && u.note.ByCause {
-			c.restartWait()
+		if u.mustRestartWait(step, reruns, progress) {
+			step.restartWait()
 		}
 	}
 }
 
-// choose returns the steps that run again or go on, and the first of their failures.
-func (u *undoPlan) choose(s *scope, h *handling, causes []*stepCall, since int) (again map[*stepCall]bool, first moment) {
-	again, first = map[*stepCall]bool{}, never
-	add := func(c *stepCall) {
-		again[c] = true
-		if c.failed() && c.ended.position < first.position {
-			first = c.ended
-		}
+// undoStep undoes the failures of a step that runs again, and continues with the steps inside it.
+func (u *undoPlan) undoStep(step *stepCall, isCause bool, earliestFailure int) {
+	for _, rec := range step.failures {
+		rec.undone = true
 	}
-	classes := make(map[*stepCall]stepClass, len(s.calls))
-	for _, c := range s.calls {
-		class := h.classify(c)
-		classes[c] = class
-		if class == runAgain || c.open() || class == probablyHandled && u.note.RetryKept {
-			add(c)
-		}
+	var innerCauses []*stepCall
+	if isCause {
+		innerCauses = step.inner.causes(step.thrown())
 	}
-	// A cancel that stays must happen again, or the run diverges. So each cancel is undone that a failure can have caused. If the
-	// step has lost a race after all, the replay lets the program cancel it before it starts.
-	for _, c := range s.calls {
-		if u.note.ByCancel && classes[c] != stepDone && c.mayBeCancelledBy(first, since) {
-			add(c)
-		}
-	}
-	firstGuess := never
-	for _, c := range s.calls {
-		if classes[c] == probablyHandled && !again[c] && c.ended.position < firstGuess.position {
-			firstGuess = c.ended
-		}
-	}
-	for _, c := range s.calls {
-		u.report(c, classes[c], again[c])
-		// With retryKept, these cancels would be undone, too. So they are reported to the user.
-		if class := classes[c]; !again[c] && (class == failureHandled || class == lostRace) && !c.timer && c.mayBeCancelledBy(firstGuess, never.position) {
-			u.doubts.Failed = append(u.doubts.Failed, c.name)
-		}
-	}
-	return again, first
-}
-
-// report adds a step to the plan's lists outrun, doubts and continued, as far as they apply. again says that [undoPlan.choose] chose it.
-func (u *undoPlan) report(c *stepCall, class stepClass, again bool) {
-	hasOutcome := c.failed() && !c.hasCancel()
-	mayBeCancelledAgain := class == lostRace && again && c.hasCancel() // only the replay shows that
-	isGuess := class == probablyHandled || mayBeCancelledAgain
-	isSureToRun := again && (hasOutcome || class == runAgain || class == failureHandled)
-	switch {
-	case isSureToRun, isGuess && u.note.RetryKept:
-		u.continued = append(u.continued, c.name)
-	case isGuess && hasOutcome:
-		u.doubts.Failed = append(u.doubts.Failed, c.name)
-	case isGuess:
-		u.outrun, u.doubts.Open = append(u.outrun, c.name), append(u.doubts.Open, c.name)
-	case class == lostRace && c.open():
-		u.outrun = append(u.outrun, c.name)
+	if step.isCancelled() {
+		u.undo(&step.inner, innerCauses, earliestFailure)
+	} else {
+		u.undo(&step.inner, innerCauses, never.position)
 	}
 }
 
-// restartWait removes the records of a wait, so that its time starts again.
+// becomesOptional reports whether a step was called after the first undone failure. Without ByCause, a step that has finished, or has
+// a finished step inside, is never optional.
+func (u *undoPlan) becomesOptional(step *stepCall, firstFailure moment) bool {
+	return step.begun && (u.note.ByCause || !step.hasFinishedStep) && step.called.after(firstFailure)
+}
+
+// mustRestartWait reports whether a step is a sleep or a timeout whose time must start again. Otherwise a timeout that has passed
+// meanwhile would win against the step that runs again.
+func (u *undoPlan) mustRestartWait(step *stepCall, reruns *reruns, progress *scopeProgress) bool {
+	if !u.note.ByCause || !step.isWait {
+		return false
+	}
+	if step.isElapsedWait() {
+		return step.ended.position > reruns.firstFailure.position && !progress.hasReactedTo(step)
+	}
+	onlyLackedHost := u.lackedHost && reruns.firstFailure == never // such a run keeps its open waits
+	return reruns.chosen[step] && step.result == nil && !onlyLackedHost
+}
+
+// markOptional marks the records of the step, and of the steps inside it.
+func (c *stepCall) markOptional() {
+	for _, rec := range c.records {
+		rec.optional = true
+	}
+}
+
+// restartWait undoes the records of a wait. A value that has ended the wait before its time stays.
 func (c *stepCall) restartWait() {
-	for _, m := range c.records {
-		m.undone = m.undone || m.name == c.name && (m.kind != success || m.empty)
+	for _, rec := range c.records {
+		hasValue := rec.kind == success && !rec.hasEmptyValue
+		if rec.name == c.name && !hasValue {
+			rec.undone = true
+		}
 	}
 }

@@ -57,37 +57,64 @@ func (e entry) inner() string { return e.name[len(e.part.name):] }
 // merge returns the records that the present run gets. The step and each step inside it keep at most one outcome: the first success, or
 // else the last failure that is not undone. outcome is the outcome of the step itself, or nil.
 func (s *step) merge() (entries []entry, outcome *entry) {
-	outcomes := map[string]entry{} // by [entry.inner], so "" is the step itself
+	outcomes := stepOutcomes{}
 	for i := range s.parts {
-		p := &s.parts[i]
-		if e, ok := outcomes[""]; ok && e.kind == success {
+		if outcomes.hasSuccess(stepItself) {
 			break // later runs have only copied it
 		}
-		open := map[string]bool{}
-		for _, r := range p.records {
-			e := entry{r, p}
-			if r.kind != cancel {
-				open[e.inner()] = r.kind == begin
-			}
-			if r.undone && p.sameDecision || r.kind == cancel && e.inner() == "" {
-				continue
-			}
+		p := &s.parts[i]
+		for _, e := range p.entries() {
 			entries = append(entries, e)
-			if old, ok := outcomes[e.inner()]; r.kind.isOutcome() && (!ok || old.kind != success) {
+			if e.kind.isOutcome() && !outcomes.hasSuccess(e.inner()) {
 				outcomes[e.inner()] = e
 			}
 		}
-		for name, isOpen := range open { // in any order
-			if old, ok := outcomes[name]; ok && isOpen && old.undone {
-				delete(outcomes, name) // this run has tried it again, and was cut off
-			}
-		}
+		outcomes.dropRetriedIn(p)
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.kind.isOutcome() && outcomes[e.inner()] != e })
-	if e, ok := outcomes[""]; ok {
+	if e, ok := outcomes[stepItself]; ok {
 		outcome = &e
 	}
 	return entries, outcome
+}
+
+// entries returns the records of the part, without the undone ones and without a cancel of the step itself.
+func (p *part) entries() (entries []entry) {
+	for _, r := range p.records {
+		e := entry{r, p}
+		isUndone := r.undone && p.sameDecision
+		cancelsStep := r.kind == cancel && e.inner() == stepItself
+		if !isUndone && !cancelsStep {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// stepOutcomes has the outcome that counts for a step, and for each step inside it. The key is [entry.inner].
+type stepOutcomes map[string]entry
+
+// stepItself is the [entry.inner] of the step's own records.
+const stepItself = ""
+
+func (o stepOutcomes) hasSuccess(name string) bool {
+	e, ok := o[name]
+	return ok && e.kind == success
+}
+
+// dropRetriedIn removes the undone failures of the steps that the run of p has tried again, and in which it was cut off.
+func (o stepOutcomes) dropRetriedIn(p *part) {
+	open := map[string]bool{}
+	for _, r := range p.records {
+		if r.kind != cancel {
+			open[entry{r, p}.inner()] = r.kind == begin
+		}
+	}
+	for name, isOpen := range open { // in any order
+		if old, ok := o[name]; ok && isOpen && old.undone {
+			delete(o, name)
+		}
+	}
 }
 
 // mayContinue reports whether a step without an outcome may run again: all runs that have worked on it had the same

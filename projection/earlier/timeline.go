@@ -43,7 +43,7 @@ func (l *timeline) addEvent(typ, message, call string, raw []byte) {
 			l.calls[call] = append(l.calls[call], &callUse{madeAt: l.now()})
 		}
 	case "TOOL_CALL_END":
-		if string(scan.Member(scan.Member(raw, "metadata"), event.WithdrawnKey)) == "true" {
+		if isTrue(scan.Member(raw, "metadata"), event.WithdrawnKey) {
 			l.withdraw(call)
 		} else if last := l.lastUse(call); last != nil {
 			last.madeAt = l.now()
@@ -62,12 +62,12 @@ func (l *timeline) addResult(call string) {
 
 // addRetry records what a retry without a cut has done to the records, and to the calls that were open.
 func (l *timeline) addRetry(records []*retryRecord, openCalls map[string]bool) {
-	for _, m := range records {
-		if m.undone {
-			m.undoneAt = l.now()
+	for _, rec := range records {
+		if rec.undone {
+			rec.undoneAt = l.now()
 		}
-		if m.optional && m.optionalAt == 0 {
-			m.optionalAt = l.now()
+		if rec.optional && rec.optionalAt == 0 {
+			rec.optionalAt = l.now()
 		}
 	}
 	for _, call := range sortedIDs(openCalls) {
@@ -91,21 +91,18 @@ func (l *timeline) withdraw(call string) {
 // rewind restores the records as they were at a position, and returns the records that the retry's host gets. The begin records after the
 // position stay, as optional ones. So they count as attempts, and a step that must not run again ends as interrupted.
 func (l *timeline) rewind(at int) []*retryRecord {
-	for _, m := range l.records[:at] {
-		if m.undoneAt > at {
-			m.undone, m.undoneAt = false, 0
+	for _, rec := range l.records[:at] {
+		if rec.undoneAt > at {
+			rec.undone, rec.undoneAt = false, 0
 		}
-		if m.optionalAt > at && !m.behindCut {
-			m.optional, m.optionalAt = false, 0
+		if rec.optionalAt > at && !rec.behindCut {
+			rec.optional, rec.optionalAt = false, 0
 		}
 	}
-	begins := slices.DeleteFunc(l.records[at:], func(m *retryRecord) bool { return !m.begins() || m.timer })
-	for _, m := range begins {
-		m.optional, m.behindCut = true, true
+	begins := slices.DeleteFunc(l.records[at:], func(rec *retryRecord) bool { return !rec.begins() || rec.isWait })
+	for _, rec := range begins {
+		rec.optional, rec.behindCut = true, true
 	}
 	l.records = l.records[:at+len(begins)]
-	return slices.DeleteFunc(slices.Clone(l.records), func(m *retryRecord) bool { return m.undone })
+	return slices.DeleteFunc(slices.Clone(l.records), func(rec *retryRecord) bool { return rec.undone })
 }
-
-// begins reports whether this is a begin record. A "retry" record has the same kind, because that is the zero value.
-func (m *retryRecord) begins() bool { return m.kind == begin && !m.isRetry }

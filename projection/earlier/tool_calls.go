@@ -24,16 +24,7 @@ type toolFinder struct {
 // findTools returns the tools that earlier runs have begun for calls that they had not made themselves.
 func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step, error) {
 	f := &toolFinder{interruptHistory: history, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
-	var tools []part
-	for _, j := range journals {
-		for _, p := range f.toolsOf(j) {
-			if id, _ := callOf(p.name); hidesOutput(p.name) && f.wasReopened(j.run) && !f.callMeantBy(j.run, id).Known {
-				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
-			} else {
-				tools = append(tools, p)
-			}
-		}
-	}
+	tools := f.toolsOfAll(journals)
 	if len(tools) == 0 {
 		return nil, f.err
 	}
@@ -41,37 +32,64 @@ func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step
 	var steps []*step
 	byCall := map[string]*step{}
 	for _, p := range tools {
-		id, _ := callOf(p.name)
-		if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
-			continue // this saves reading a transcript
-		}
-		then := f.callMeantBy(p.run, id)
-		i := slices.IndexFunc(calls, func(c projection.Call) bool { return c.ID == then.ID })
-		if i < 0 || !f.sharesInterrupt(p.run) && !sameCall(then, calls[i]) {
+		call := f.executedCall(p, calls)
+		if call == nil {
 			continue
 		}
-		if byCall[then.ID] == nil {
-			byCall[then.ID] = &step{call: &calls[i]}
-			steps = append(steps, byCall[then.ID])
+		if byCall[call.ID] == nil {
+			byCall[call.ID] = &step{call: call}
+			steps = append(steps, byCall[call.ID])
 		}
-		p.sameDecision = f.sameDecision(p.run, then.ID)
-		byCall[then.ID].add(p)
+		p.sameDecision = f.sameDecision(p.run, call.ID)
+		byCall[call.ID].add(p)
 	}
 	return steps, f.err
 }
 
+// executedCall returns the one of calls that a tool has executed, or nil.
+func (f *toolFinder) executedCall(tool part, calls []projection.Call) *projection.Call {
+	id, _ := callOf(tool.name)
+	if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
+		return nil // this saves reading a transcript
+	}
+	meant := f.callMeantBy(tool.run, id)
+	i := slices.IndexFunc(calls, func(c projection.Call) bool { return c.ID == meant.ID })
+	if i < 0 || !f.sharesInterrupt(tool.run) && !sameCall(meant, calls[i]) {
+		return nil
+	}
+	return &calls[i]
+}
+
+// toolsOfAll is [toolFinder.toolsOf] for several runs. It leaves out the steps whose names only look like those of tools, and marks
+// them in their journals.
+func (f *toolFinder) toolsOfAll(journals []*journal) (tools []part) {
+	for _, j := range journals {
+		for _, p := range f.toolsOf(j) {
+			id, _ := callOf(p.name)
+			if hidesOutput(p.name) && f.wasReopened(j.run) && !f.callMeantBy(j.run, id).Known {
+				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
+			} else {
+				tools = append(tools, p)
+			}
+		}
+	}
+	return tools
+}
+
 // toolsOf returns a part for each tool whose call the run had not made.
 func (f *toolFinder) toolsOf(j *journal) (tools []part) {
-	indexes := map[string]int{} // of each tool in tools, or -1 if the run has made its call
+	seen := map[string]bool{}
+	indexes := map[string]int{} // of each tool in tools
 	for _, r := range j.records {
-		_, isTool := callOf(r.name)
-		if _, seen := indexes[r.name]; isTool && !seen && r.callInRun && !f.hasFinishedEdit(j, r) {
-			indexes[r.name] = -1
-		} else if isTool && !seen {
-			indexes[r.name], tools = len(tools), append(tools, part{run: j.run, name: r.name})
+		if isToolStep(r.name) && !seen[r.name] {
+			seen[r.name] = true
+			if !r.callInRun || f.hasFinishedEdit(j, r) {
+				indexes[r.name] = len(tools)
+				tools = append(tools, part{run: j.run, name: r.name})
+			}
 		}
 		for name := r.name; name != ""; name = scopeOf(name) {
-			if i, ok := indexes[name]; ok && i >= 0 {
+			if i, ok := indexes[name]; ok {
 				tools[i].records = append(tools[i].records, r)
 			}
 		}
@@ -87,7 +105,7 @@ func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 // older call already had a result, the same id starts a new call, so the result is false.
 func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
 	isSuccess := func(r *record) bool { return r.name == first.name && r.kind == success }
-	if first.result != 0 || !f.wasReopened(j.run) || !slices.ContainsFunc(j.records, isSuccess) {
+	if first.resultOffset != 0 || !f.wasReopened(j.run) || !slices.ContainsFunc(j.records, isSuccess) {
 		return false
 	}
 	id, _ := callOf(first.name)
@@ -126,51 +144,6 @@ func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
 // with other arguments, the transcript keeps its id, but the tool must treat it as another call.
 func sameCall(a, b projection.Call) bool {
 	return a.Name == b.Name && equalJSON([]byte(a.Arguments), []byte(b.Arguments))
-}
-
-// callMeantBy returns the call that a run means with an id. The calls of the interrupts that it has resumed come first.
-func (f *toolFinder) callMeantBy(r *Run, id string) projection.Call {
-	for _, a := range f.decisions[r] {
-		if call := f.callOfInterrupt(a.interrupt); a.callID != "" && (a.callID == id || call.ID == id || call.OriginalID == id) {
-			return call
-		}
-	}
-	for _, a := range f.decisions[r] {
-		if call := projection.CallOfEvent(f.transcript(a.raisedBy), id); call.Known {
-			return call
-		}
-	}
-	return projection.CallOfEvent(f.transcript(r.Follows), id)
-}
-
-// callOfInterrupt returns the call that an interrupt names.
-func (f *toolFinder) callOfInterrupt(in *interrupt) projection.Call {
-	return projection.CallOfEvent(f.transcript(in.raisedBy), in.callID)
-}
-
-// decisionsAbout returns the decisions whose interrupts name a call.
-func (f *toolFinder) decisionsAbout(decisions []decision, callID string) []decision {
-	return slices.DeleteFunc(slices.Clone(decisions), func(a decision) bool { return a.callID == "" || f.callOfInterrupt(a.interrupt).ID != callID })
-}
-
-// sharesInterrupt reports whether the present run resumes an interrupt that r has resumed.
-func (f *toolFinder) sharesInterrupt(r *Run) bool {
-	return slices.ContainsFunc(f.decisions[r], func(a decision) bool { return f.isResumed(a.interrupt) })
-}
-
-// sameDecision reports whether the present run has the same decision about a call as r had. If r has resumed no interrupt that
-// names the call, all its decisions count.
-func (f *toolFinder) sameDecision(r *Run, callID string) bool {
-	then, now := f.reopened(r), f.decisions[f.present]
-	if aboutCall := f.decisionsAbout(then, callID); len(aboutCall) > 0 {
-		return slices.EqualFunc(aboutCall, f.decisionsAbout(now, callID), decision.equals)
-	}
-	for _, a := range then {
-		if !slices.ContainsFunc(now, func(b decision) bool { return a.id == b.id && a.equals(b) }) {
-			return false
-		}
-	}
-	return len(then) > 0 && len(f.decisionsAbout(now, callID)) == 0
 }
 
 // maxTranscripts limits the transcripts in memory.

@@ -4,41 +4,28 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A run that resumes an interrupt can continue steps of earlier runs, and [Find] returns their records to its host. Step records can be
-// large, so the package first decides which ones are needed, without their content. This file then reads the content of only those,
-// within [MaxBytes], and builds the result.
-//
-// A record can refer to the events directly before it, which its step has emitted. These events are read with it.
-
-var errTooLarge = &event.TooLarge{What: "bytes in the steps of earlier runs", Limit: MaxBytes}
-
-// maxReferredEvents is more events than can fit into MaxBytes. Records that refer to more are rejected before anything is read.
-const maxReferredEvents = MaxBytes / event.Offset(len(`{"type":"X"}`))
+// A run that resumes an interrupt can continue steps of earlier runs. This file builds the result of [Find] for its host: the records of
+// these steps, and the results that their tool calls still lack.
 
 // render reads the content of the steps' records, and returns the steps as hosts get them.
 func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 	var x excerpt
-	referred := event.Offset(0)
 	entries, outcomes := make([][]entry, len(steps)), make([]*entry, len(steps))
 	for i, s := range steps {
 		entries[i], outcomes[i] = s.merge()
 		for _, e := range entries[i] {
-			if referred += e.refers; referred > maxReferredEvents {
-				return out, errTooLarge
-			}
-			for at := e.offset - e.refers; at <= e.offset; at++ {
-				x.want(e.part.run, at)
+			if err := x.wantRecord(e.part.run, e.record); err != nil {
+				return out, err
 			}
 		}
-		if e := outcomes[i]; e != nil && e.result != 0 && s.call != nil && !s.call.Answered {
-			x.want(e.part.run, e.result)
+		if e := outcomes[i]; e != nil && e.resultOffset != 0 && s.call != nil && !s.call.Answered {
+			x.want(e.part.run, e.resultOffset)
 		}
 	}
 	if err := x.read(log); err != nil {
@@ -53,51 +40,6 @@ func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 	return out, nil
 }
 
-// excerpt has selected events of some runs. Call want for each event, and then read.
-type excerpt struct {
-	runs   []*Run
-	uses   map[*Run]map[event.Offset]int // how often the result contains each event
-	events map[eventRef][]byte
-}
-
-type eventRef struct {
-	run    *Run
-	offset event.Offset
-}
-
-// want selects the event of r at an offset for the next read.
-func (x *excerpt) want(r *Run, at event.Offset) {
-	if x.uses == nil {
-		x.uses, x.events = map[*Run]map[event.Offset]int{}, map[eventRef][]byte{}
-	}
-	if x.uses[r] == nil {
-		x.runs, x.uses[r] = append(x.runs, r), map[event.Offset]int{}
-	}
-	x.uses[r][at]++
-}
-
-// read reads the wanted events, with one pass over each run.
-func (x *excerpt) read(log Log) error {
-	size := 0
-	for _, r := range x.runs {
-		offsets := slices.Sorted(maps.Keys(x.uses[r]))
-		err := log.Read(r, offsets[0], func(e event.Record) bool {
-			if uses := x.uses[r][e.Offset]; uses > 0 {
-				size += uses * len(e.Raw)
-				x.events[eventRef{r, e.Offset}] = slices.Clone(e.Raw) // otherwise it keeps its whole segment in memory
-			}
-			return e.Offset < offsets[len(offsets)-1] && size <= MaxBytes
-		})
-		if err != nil {
-			return err
-		}
-		if size > MaxBytes {
-			return errTooLarge
-		}
-	}
-	return nil
-}
-
 // step returns one step as hosts get it. entries and outcome are the results of [step.merge].
 func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierStep {
 	out := event.EarlierStep{RunID: cmp.Or(s.parts[0].run.First, s.parts[0].run.ID), Name: s.parts[0].name, Records: []event.EarlierRecord{}}
@@ -106,14 +48,17 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 		if e.part.name != out.Name {
 			r.Event = renamed(r.Event, e.kind.nameField(), out.Name+e.inner())
 		}
-		for at := e.offset - e.refers; at < e.offset; at++ {
-			r.Events = append(r.Events, x.events[eventRef{e.part.run, at}])
-		}
+		r.Events = x.eventsOf(e.part.run, e.record)
 		out.Records = append(out.Records, r)
 	}
-	if s.call == nil {
-		return out
+	if s.call != nil {
+		x.addToolCall(&out, s, outcome)
 	}
+	return out
+}
+
+// addToolCall adds the call that the tool s executes, and its result if the transcript lacks one.
+func (x *excerpt) addToolCall(out *event.EarlierStep, s *step, outcome *entry) {
 	out.ToolCallID, out.Answered = s.call.ID, s.call.Answered
 	if s.call.OriginalID != s.call.ID {
 		out.OriginalID = s.call.OriginalID
@@ -122,14 +67,14 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 	if stopped {
 		out.Records = append(out.Records, event.EarlierRecord{Event: fmt.Appendf(nil, `{"step":%s,"interrupted":true}`, quote(out.Name))})
 	}
-	switch hidden := outcome != nil && hidesOutput(outcome.name); {
+	hidden := outcome != nil && hidesOutput(outcome.name)
+	switch {
 	case out.Answered: // the call has its result already
 	case stopped, hidden && !outcome.part.sameDecision: // with the same decision, the adapter makes the result
 		out.Result = interruptedResult(s.call.ID, s.parts[len(s.parts)-1].run)
 	case outcome != nil && !hidden:
 		out.Result = x.result(s.call.ID, *outcome)
 	}
-	return out
 }
 
 // content returns the content of a step record that was read.
@@ -147,8 +92,8 @@ func renamed(content []byte, field, name string) []byte {
 // result returns the TOOL_CALL_RESULT for the outcome of a tool. If its run has none, it is made from the record.
 func (x *excerpt) result(callID string, e entry) json.RawMessage {
 	switch {
-	case e.result != 0:
-		return x.events[eventRef{e.part.run, e.result}]
+	case e.resultOffset != 0:
+		return x.events[eventRef{e.part.run, e.resultOffset}]
 	case e.kind == interruption:
 		return interruptedResult(callID, e.part.run)
 	case e.kind == failure:

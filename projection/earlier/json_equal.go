@@ -6,26 +6,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-
-	"github.com/runlog/runlog/event/scan"
 )
 
-// This file has small helpers that read JSON, and compare it by value.
-
-// textOf returns the text of a field. It is empty if the field is not a string.
-func textOf(object []byte, name string) string { return text(scan.Member(object, name)) }
-
-func text(value []byte) string {
-	if !scan.IsString(value) {
-		return ""
-	}
-	return string(scan.Text(value[1 : len(value)-1]))
-}
-
-func quote(s string) []byte {
-	b, _ := json.Marshal(s) // cannot fail for a string
-	return b
-}
+// Two runs can write the same decision or the same arguments with other bytes. This file compares JSON texts by their values.
 
 // equalJSON reports whether two texts are the same JSON value. An empty text is null. Invalid JSON equals only itself.
 func equalJSON(a, b []byte) bool {

@@ -1,0 +1,134 @@
+package earlier
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// If a run resumes an interrupt and fails, the next run that resumes it continues its steps. This file reads the step records of one
+// such earlier run, and marks the failures that the later run tries again.
+//
+// An outcome is the record with which a step ends. A scope is the function that has called a step. A "tool" is a step that executes a
+// model's tool call.
+
+// journal has the step records of one run.
+type journal struct {
+	run     *Run
+	records []*record
+	noTools map[string]bool // steps whose names only look like those of tools
+}
+
+// readJournal reads the records of a run. Like the packages, it ignores records of unknown forms.
+func readJournal(log Log, run *Run) (*journal, error) {
+	reader := journalReader{madeCalls: map[string]bool{}, results: map[string]event.Offset{}, lastRetry: map[string]event.Offset{}}
+	err := log.Read(run, 0, func(e event.Record) bool {
+		if event.IsStepRecord(e.Raw) {
+			reader.addStepRecord(e)
+		} else {
+			reader.addEvent(e)
+		}
+		return true
+	})
+	j := &journal{run: run, noTools: map[string]bool{}}
+	j.records = slices.DeleteFunc(reader.records, func(r *record) bool { return r.isForgotten(reader.lastRetry) })
+	j.markUndone()
+	return j, err
+}
+
+// journalReader has what the events of a run have said so far.
+type journalReader struct {
+	records   []*record
+	madeCalls map[string]bool         // by the id of the tool call
+	results   map[string]event.Offset // of each call's last TOOL_CALL_RESULT
+	lastRetry map[string]event.Offset // of each step's last "retry" record
+}
+
+func (jr *journalReader) addStepRecord(e event.Record) {
+	content := scan.Member(e.Raw, "event")
+	if name := textOf(content, "retry"); name != "" {
+		jr.lastRetry[name] = e.Offset
+		return
+	}
+	r := parseRecord(content, e.Offset)
+	if r == nil {
+		return
+	}
+	if id, isTool := callOf(r.name); isTool {
+		r.callInRun, r.resultOffset = jr.madeCalls[id], jr.results[id]
+	}
+	jr.records = append(jr.records, r)
+}
+
+func (jr *journalReader) addEvent(e event.Record) {
+	switch textOf(e.Raw, "type") {
+	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
+		jr.madeCalls[textOf(e.Raw, "toolCallId")] = true
+	case "TOOL_CALL_RESULT":
+		jr.results[textOf(e.Raw, "toolCallId")] = e.Offset
+	}
+}
+
+// isForgotten reports whether r is a failure or a cancel, and a step around it has begun another attempt since. The failure of a
+// tool stays, and so does a final one.
+func (r *record) isForgotten(lastRetry map[string]event.Offset) bool {
+	canBeForgotten := r.kind == cancel || r.kind == failure && !isToolStep(r.name) && !r.isFinal
+	if !canBeForgotten {
+		return false
+	}
+	for outer := scopeOf(r.name); outer != ""; outer = scopeOf(outer) {
+		if lastRetry[outer] > r.offset {
+			return true
+		}
+	}
+	return false
+}
+
+// markUndone marks the records that a later run leaves out, so that their steps run again. These are the failures on which the program
+// has not acted: no step of their scope began later, and no step around them has an outcome that stays. It also marks the cancels that
+// such a failure or a cancelled tool has caused, because a step whose cancel is replayed never returns.
+func (j *journal) markUndone() {
+	unhandled, cancelledTools := j.undoUnhandledFailures()
+	failedScopes := map[string]bool{}
+	for _, r := range j.records {
+		switch {
+		case r.undone:
+			failedScopes[scopeOf(r.name)] = true
+		case r.kind == cancel && unhandled[r]:
+			r.undone = failedScopes[scopeOf(r.name)] || within(r.name, failedScopes) || within(r.name, cancelledTools)
+		}
+	}
+}
+
+// undoUnhandledFailures is the first pass of [journal.markUndone], from the newest record to the oldest. It returns the records on
+// which the program has not acted, and the names of the cancelled tools.
+func (j *journal) undoUnhandledFailures() (unhandled map[*record]bool, cancelledTools map[string]bool) {
+	unhandled, cancelledTools = map[*record]bool{}, map[string]bool{}
+	hasLaterStep := map[string]bool{} // by scope
+	keepsOutcome := map[string]bool{} // by step
+	for _, r := range slices.Backward(j.records) {
+		unhandled[r] = !hasLaterStep[scopeOf(r.name)] && !within(r.name, keepsOutcome)
+		switch {
+		case r.kind == begin:
+			hasLaterStep[scopeOf(r.name)] = true
+		case r.kind == cancel:
+			cancelledTools[r.name] = isToolStep(r.name)
+		case r.kind == failure && unhandled[r] && !r.isFinal:
+			r.undone = true
+		default:
+			keepsOutcome[r.name] = true
+		}
+	}
+	return unhandled, cancelledTools
+}
+
+// inTool reports whether a step is a tool or inside one.
+func (j *journal) inTool(name string) bool {
+	for ; name != ""; name = scopeOf(name) {
+		if isToolStep(name) && !j.noTools[name] {
+			return true
+		}
+	}
+	return false
+}

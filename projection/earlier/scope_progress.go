@@ -1,0 +1,93 @@
+package earlier
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Before a retry runs a failed step again, it must know whether the program has gone on without that step. This file collects the
+// evidence: what one function has done after the ends of its steps. handled_failures.go draws the conclusions.
+//
+// A "call" is the call of a step. An outcome is a step's result or failure. A "timeout" is a sleep that has come to its time.
+
+// scopeProgress is what the function of a scope has done after the ends of its steps.
+type scopeProgress struct {
+	note   event.RetryNote // the options of the retry
+	causes []*stepCall     // the steps whose failures have ended the function, the earliest first
+
+	lastCall         moment // the latest call before the function's end
+	lastFinishedCall moment // the latest call that has led to a finished step
+
+	followedByCall   map[*stepCall]bool // a call came directly after the outcome of this step
+	followedByCancel map[*stepCall]bool // another step was cancelled directly after the outcome of this one, or has lost to it
+	ranInParallel    map[*stepCall]bool // this step has overlapped with another one
+
+	// Steps began together if the function had got the same number of results at their calls. That number is the key.
+	firstTimeouts map[int]moment
+	// The sorted positions of the timeouts after which a call came directly.
+	timeoutsBeforeCalls []int
+}
+
+// progressOf collects what the function of s has done.
+func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgress {
+	p := &scopeProgress{
+		note: note, causes: causes, ranInParallel: s.overlapping(),
+		followedByCall: map[*stepCall]bool{}, followedByCancel: map[*stepCall]bool{}, firstTimeouts: map[int]moment{},
+	}
+	for _, step := range s.calls {
+		if step.hasFinishedStep && !p.isCalledAfterFailure(step) {
+			p.lastFinishedCall = p.lastFinishedCall.orLater(step.called)
+		}
+		if step.isRequired && !step.afterThrow {
+			p.lastCall = p.lastCall.orLater(step.called)
+			p.followedByCall[s.outcomeBefore(step.called)] = true
+		}
+		if step.isElapsedWait() {
+			p.addTimeout(step)
+		}
+		p.followedByCancel[step.lostTo] = true
+		p.followedByCancel[step.cancelledAfter] = true
+	}
+	for _, step := range s.outcomes {
+		if step.isElapsedWait() && p.followedByCall[step] {
+			p.timeoutsBeforeCalls = append(p.timeoutsBeforeCalls, step.ended.position)
+		}
+	}
+	slices.Sort(p.timeoutsBeforeCalls)
+	return p
+}
+
+// isCalledAfterFailure reports whether a step was called after the function had thrown, or after the failure that has ended it.
+func (p *scopeProgress) isCalledAfterFailure(step *stepCall) bool {
+	return p.note.ByCause && step.afterThrow || len(p.causes) > 0 && step.called.after(p.causes[0].ended)
+}
+
+func (p *scopeProgress) addTimeout(sleep *stepCall) {
+	first, ok := p.firstTimeouts[sleep.called.results]
+	if !ok || sleep.ended.position < first.position {
+		p.firstTimeouts[sleep.called.results] = sleep.ended
+	}
+}
+
+// hasReactedTo reports whether the function is known to have acted on the outcome of a step.
+func (p *scopeProgress) hasReactedTo(step *stepCall) bool {
+	return p.note.ByCancel && (p.followedByCall[step] || p.followedByCancel[step])
+}
+
+// overlapping returns the steps that were open together with another one. Waits for a time do not count.
+func (s *scope) overlapping() map[*stepCall]bool {
+	calls := slices.DeleteFunc(slices.Clone(s.calls), func(c *stepCall) bool { return !c.isRequired || c.isWait })
+	slices.SortFunc(calls, func(a, b *stepCall) int { return a.called.position - b.called.position })
+	overlaps := map[*stepCall]bool{}
+	var longest *stepCall // of the earlier calls, the one that ends last
+	for _, c := range calls {
+		if longest != nil && longest.isOpenAt(c.called) {
+			overlaps[longest], overlaps[c] = true, true
+		}
+		if longest == nil || !longest.isOpen() && c.isOpenAt(longest.ended) {
+			longest = c
+		}
+	}
+	return overlaps
+}

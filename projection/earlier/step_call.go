@@ -1,0 +1,102 @@
+package earlier
+
+import "slices"
+
+// A retry arranges the step records of the failed runs in a tree: see scope_tree.go. This file has one node of that tree, a step, and
+// updates it record by record. An outcome is a step's result or failure. A scope is the agent's function, or that of a step.
+
+// stepCall is a step in its scope.
+type stepCall struct {
+	name    string
+	records []*retryRecord // its own, and those of the steps inside it
+	parent  *scope         // the scope that has called it
+	inner   scope          // the scope of its own function
+
+	called     moment
+	begun      bool // it has a begin record
+	isRequired bool // it has a begin record that is not optional
+	afterThrow bool // the function that has called it had thrown already
+	isWait     bool // it waits until a time
+
+	ended           moment
+	failures        []*retryRecord // cancels and interruptions count, too
+	result          *retryRecord   // it has finished with this record
+	hasFinishedStep bool           // it or a step inside it has finished
+	inherited       bool           // it is a tool that has failed in an earlier attempt of its scope
+
+	// These need [event.RetryNote.ByCancel].
+	cancel         *retryRecord // the record that says that the program has cancelled it
+	cancelledAfter *stepCall    // the last outcome that the function had got then, or nil
+	lostTo         *stepCall    // the step to which it has lost a race
+	awaitable      bool         // the program can still wait for it, although it has lost
+}
+
+// apply updates the step with its next record. position is the index of that record among all.
+func (c *stepCall) apply(rec *retryRecord, position int) {
+	switch {
+	case rec.isRetry:
+		c.inner.resetForAttempt()
+	case rec.kind == begin:
+		c.applyBegin(rec, position)
+	default:
+		c.applyEnd(rec, position)
+	}
+}
+
+func (c *stepCall) applyBegin(rec *retryRecord, position int) {
+	c.begun = true
+	c.isWait = c.isWait || rec.isWait
+	if c.isRequired {
+		return // a further attempt
+	}
+	c.called = c.parent.momentAt(position)
+	if rec.seen >= 0 {
+		c.called.results = rec.seen
+	}
+	c.isRequired = !rec.optional
+	c.afterThrow = rec.afterThrow
+}
+
+func (c *stepCall) applyEnd(rec *retryRecord, position int) {
+	if c.begun && rec.kind != cancel && !rec.optional {
+		c.parent.outcomes = append(c.parent.outcomes, c)
+	}
+	if rec.kind == success {
+		c.result = rec
+		if c.failed() {
+			return // the step has ended with its earlier failure
+		}
+	} else {
+		c.failures = append(c.failures, rec)
+	}
+	c.ended = c.parent.momentAt(position)
+}
+
+// inferCall is for a child's call or a wait, which a retry continues without a new begin record. If the old one is optional, only the
+// outcome shows that the retry has called the step.
+func (c *stepCall) inferCall(rec *retryRecord, position int) {
+	if c.begun && !c.isRequired && rec.kind.isOutcome() && !rec.optional {
+		c.called, c.isRequired = c.parent.momentAt(position), true
+	}
+}
+
+func (c *stepCall) failed() bool { return len(c.failures) > 0 }
+
+// hasSucceeded reports whether the function has got a result from the step. c can be nil.
+func (c *stepCall) hasSucceeded() bool { return c != nil && c.result != nil && !c.failed() }
+
+// isGivenUp reports whether the step has lost a race, and the program cannot get its outcome any more.
+func (c *stepCall) isGivenUp() bool { return c.lostTo.hasSucceeded() && !c.awaitable }
+
+// isElapsedWait reports whether the step is a wait that has come to its time.
+func (c *stepCall) isElapsedWait() bool { return c.isWait && c.result != nil && c.result.hasEmptyValue }
+
+// isOpen reports whether the step has no end.
+func (c *stepCall) isOpen() bool { return c.result == nil && !c.failed() }
+
+func (c *stepCall) isOpenAt(at moment) bool { return c.isOpen() || c.ended.position > at.position }
+
+// hasFinalFailure reports whether the step has failed after its function had returned. Such a step never runs again.
+func (c *stepCall) hasFinalFailure() bool {
+	return slices.ContainsFunc(c.failures, func(rec *retryRecord) bool { return rec.isFinal })
+}
