@@ -119,6 +119,25 @@ func CheckGrants(grants []Grant) error {
 }
 
 func (g *Grant) check() error {
+	if err := g.checkVerbs(); err != nil {
+		return err
+	}
+	if g.Epoch != nil && (g.Run == "" || *g.Epoch == 0 || *g.Epoch > Epoch(MaxOffset)) {
+		return errors.New("an epoch needs a run, and is at least 1")
+	}
+	if g.Runs != nil {
+		if !slices.Contains(g.May, MayCreate) || g.Prefix == nil && g.Thread == "" {
+			return errors.New("runs needs create on a prefix or a thread")
+		}
+		if err := g.Runs.check(); err != nil {
+			return err
+		}
+	}
+	return g.checkObject()
+}
+
+// checkVerbs checks the list of verbs, and that the grant names as many objects as each verb takes.
+func (g *Grant) checkVerbs() error {
 	objects := 0
 	for _, named := range []bool{g.Prefix != nil, g.Thread != "", g.Run != "", g.Stream != ""} {
 		if named {
@@ -140,17 +159,11 @@ func (g *Grant) check() error {
 			return fmt.Errorf("%s needs exactly one of prefix, thread, run and stream", v)
 		}
 	}
-	if g.Epoch != nil && (g.Run == "" || *g.Epoch == 0 || *g.Epoch > Epoch(MaxOffset)) {
-		return errors.New("an epoch needs a run, and is at least 1")
-	}
-	if g.Runs != nil {
-		if !slices.Contains(g.May, MayCreate) || g.Prefix == nil && g.Thread == "" {
-			return errors.New("runs needs create on a prefix or a thread")
-		}
-		if err := g.Runs.check(); err != nil {
-			return err
-		}
-	}
+	return nil
+}
+
+// checkObject checks the name of the grant's object, if it has one.
+func (g *Grant) checkObject() error {
 	switch {
 	case g.Prefix != nil:
 		return checkPrefix(*g.Prefix)

@@ -313,7 +313,11 @@ func (w *Walk) chunked(kind SpanKind, h *Header) string {
 		}
 		return ""
 	}
-	// The chunk continues no stream. So it ends the lane's present one, and begins a new one.
+	return w.beginChunkStream(kind, h, lane)
+}
+
+// beginChunkStream handles a chunk that continues no stream. It ends the lane's present stream, and begins a new one.
+func (w *Walk) beginChunkStream(kind SpanKind, h *Header, lane string) string {
 	w.closeChunkStream(lane)
 	if h.ID == "" {
 		if w.rules.Strict {

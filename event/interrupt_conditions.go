@@ -85,22 +85,26 @@ func HasPlainAnswers(e *Event) bool {
 	if resume == nil || scan.IsNull(resume) {
 		return true
 	}
-	// Decisions count only as an array in a RUN_STARTED. The result is true if the loop reaches the array's end. It stops
-	// early at an entry that the cluster would not check (one too many, or a bad id or status), or that has an ambiguous
-	// field.
-	list := scan.Elements(resume)
-	for n := 0; scan.IsArray(resume) && e.Header.Type == TypeRunStarted; n++ {
-		v, ok := list.Next()
-		if !ok {
-			return true
-		}
-		id, status := textIn(v, "interruptId"), InterruptStatus(textIn(v, "status"))
-		if n == MaxInterrupts || id == "" || len(id) > maxHeaderID || status != InterruptResolved && status != InterruptCancelled ||
-			!isUnambiguousField(v, "interruptId") || !isUnambiguousField(v, "status") || !isUnambiguousField(v, "payload") {
-			break
+	if !scan.IsArray(resume) || e.Header.Type != TypeRunStarted {
+		return false // the cluster would not check these decisions
+	}
+	list, count := scan.Elements(resume), 0
+	for decision, ok := list.Next(); ok; decision, ok = list.Next() {
+		count++
+		if count > MaxInterrupts || !isPlainDecision(decision) {
+			return false
 		}
 	}
-	return false
+	return true
+}
+
+// isPlainDecision reports whether an entry of "resume" has a valid id and status, and no ambiguous field.
+func isPlainDecision(decision []byte) bool {
+	id, status := textIn(decision, "interruptId"), InterruptStatus(textIn(decision, "status"))
+	hasValidID := id != "" && len(id) <= maxHeaderID
+	hasValidStatus := status == InterruptResolved || status == InterruptCancelled
+	return hasValidID && hasValidStatus &&
+		isUnambiguousField(decision, "interruptId") && isUnambiguousField(decision, "status") && isUnambiguousField(decision, "payload")
 }
 
 // isUnambiguousField reports whether an object has a field at most once, and no other spelling of its name.

@@ -135,7 +135,7 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 	v := &j.client
 	sender := string(f.key(fSubagent))
-	// The first chunk of this sender's stream was given to another agent, at the end of the next block. A later chunk without an id
+	// The first chunk of this sender's stream was given to another agent: see [clientState.correctChunkOwner]. A later chunk without an id
 	// would not find that stream, so it gets the stream's id instead of its subagentRunId.
 	if id, ok := v.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
 		raw := withoutFields(f.raw, "subagentRunId")
@@ -148,19 +148,7 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 				out = append(out, j.synthesize(end)...)
 			}
 		}
-		// A chunk that continues another agent's stream loses its subagentRunId. A chunk that opens a stream must name the owner of
-		// its message or call.
-		if stream := v.chunks.withSpan(key); stream != nil && f.has(fSubagent) && string(f.key(fSubagent)) != stream.owner {
-			f.parse(withoutFields(f.raw, "subagentRunId"))
-		} else if stream == nil {
-			delete(v.reassigned, sender)
-			v.recordOwner(f)
-			if sender != string(f.key(fSubagent)) { // recordOwner has given the chunk to another agent
-				idField := appendField(nil, "messageId", string(f.get(fMessageID)))
-				idField = appendField(idField, "toolCallId", string(f.get(fToolCallID)))
-				v.reassigned[sender] = string(idField)
-			}
-		}
+		v.correctChunkOwner(f, key, sender)
 	}
 	s := v.chunks.apply(f)
 	// The client could not assign the chunk to a stream, so it is dropped.
@@ -172,6 +160,24 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 		f.parse(withoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
 	}
 	return append(out, f.raw)
+}
+
+// correctChunkOwner corrects the subagentRunId of a chunk that has an id. A chunk that continues another agent's stream loses it. A
+// chunk that opens a stream must name the owner of its message or call.
+func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender string) {
+	if stream := v.chunks.withSpan(key); stream != nil {
+		if f.has(fSubagent) && string(f.key(fSubagent)) != stream.owner {
+			f.parse(withoutFields(f.raw, "subagentRunId"))
+		}
+		return
+	}
+	delete(v.reassigned, sender)
+	v.recordOwner(f)
+	if sender != string(f.key(fSubagent)) { // recordOwner has given the chunk to another agent
+		idField := appendField(nil, "messageId", string(f.get(fMessageID)))
+		idField = appendField(idField, "toolCallId", string(f.get(fToolCallID)))
+		v.reassigned[sender] = string(idField)
+	}
 }
 
 // substitute returns what a client gets instead of an event that it cannot accept. This is usually nothing. But if the

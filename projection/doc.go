@@ -23,6 +23,7 @@
 //	connect     the events for an AG-UI client that joins in the middle of a run
 //	envelope    a conversation that is shortened for a new run
 //	prompt      a conversation that is shortened for a model call
+//	truncate    which messages an envelope or a prompt keeps
 //	summarize   a summary instead of the older messages of a long chat
 //
 // These groups are the base of all others:

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/runlog/runlog/event/scan"
@@ -13,28 +14,9 @@ func equalNodes(a, b *jsonNode) bool {
 	b.parse()
 	switch {
 	case a.obj != nil || b.obj != nil:
-		if a.obj == nil || b.obj == nil || len(a.obj.index) != len(b.obj.index) {
-			return false
-		}
-		for _, m := range a.obj.fields {
-			if m.removed {
-				continue
-			}
-			if other := b.obj.get(m.key); other == nil || !equalNodes(m.value, other) {
-				return false
-			}
-		}
-		return true
+		return equalObjects(a, b)
 	case a.isArray || b.isArray:
-		if a.isArray != b.isArray || len(a.arr) != len(b.arr) {
-			return false
-		}
-		for i := range a.arr {
-			if !equalNodes(a.arr[i], b.arr[i]) {
-				return false
-			}
-		}
-		return true
+		return a.isArray == b.isArray && slices.EqualFunc(a.arr, b.arr, equalNodes)
 	case scan.IsString(a.raw) || scan.IsString(b.raw):
 		return scan.IsString(a.raw) && scan.IsString(b.raw) && string(keyBytes(a.raw)) == string(keyBytes(b.raw))
 	}
@@ -44,6 +26,22 @@ func equalNodes(a, b *jsonNode) bool {
 		return x == y
 	}
 	return string(a.raw) == string(b.raw)
+}
+
+// equalObjects reports whether two parsed nodes are objects with equal fields.
+func equalObjects(a, b *jsonNode) bool {
+	if a.obj == nil || b.obj == nil || len(a.obj.index) != len(b.obj.index) {
+		return false
+	}
+	for _, field := range a.obj.fields {
+		if field.removed {
+			continue
+		}
+		if value := b.obj.get(field.key); value == nil || !equalNodes(field.value, value) {
+			return false
+		}
+	}
+	return true
 }
 
 // parseNumber reads a JSON number as JavaScript does. A number that is out of range becomes infinite.

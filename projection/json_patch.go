@@ -164,7 +164,11 @@ func (d *document) applyOp(op patchOp) bool {
 		n := d.find(op.path, false)
 		return n != nil && equalNodes(n, &jsonNode{raw: op.value})
 	}
-	// The operation is a move or a copy.
+	return d.moveOrCopy(op)
+}
+
+// moveOrCopy applies a move or a copy whose target is not the root.
+func (d *document) moveOrCopy(op patchOp) bool {
 	src := d.find(op.from, true)
 	if src == nil || d.find(op.path[:len(op.path)-1], false) == nil {
 		return false

@@ -53,39 +53,51 @@ func (m *message) separatesResult() bool {
 
 // strayResults finds the results to move. It returns their indexes in msgs, by the index of the message that made their call.
 func strayResults(msgs []*message) map[int][]int {
-	callPositions, hasResult := make(map[string]int), make(map[string]bool)
-	stray := make(map[string]int) // by call: its last result after another message, or its first one before the call
-	preceding := -1               // the index of the last message that separates results
+	finder := strayFinder{callPositions: map[string]int{}, hasResult: map[string]bool{}, stray: map[string]int{}, preceding: -1}
 	for i, m := range msgs {
-		if m.separatesResult() {
-			preceding = i
-			for _, c := range m.calls {
-				if key := keyOf(c.id); c.id != "" {
-					callPositions[key] = i
-				}
-			}
-			continue
-		}
-		if m.role != roleTool || m.toolCallID == "" {
-			continue
-		}
-		key := keyOf(m.toolCallID)
-		at, callSeen := callPositions[key]
-		_, isStray := stray[key]
 		switch {
-		// The result follows the message with its call, so the call needs no other.
-		case callSeen && at == preceding && !hasResult[key]:
-			hasResult[key] = true
-		// The result comes after another message, and the call has none in the right position. Or it is the first one before its call.
-		case callSeen && at != preceding && !hasResult[key], !callSeen && !isStray:
-			stray[key] = i
+		case m.separatesResult():
+			finder.addSeparator(m, i)
+		case m.role == roleTool && m.toolCallID != "":
+			finder.addResult(keyOf(m.toolCallID), i)
 		}
 	}
 	moves := make(map[int][]int)
-	for key, i := range stray {
-		if at, callSeen := callPositions[key]; callSeen && !hasResult[key] {
+	for call, i := range finder.stray {
+		if at, callSeen := finder.callPositions[call]; callSeen && !finder.hasResult[call] {
 			moves[at] = append(moves[at], i)
 		}
 	}
 	return moves
+}
+
+// strayFinder has what [strayResults] has seen so far. The key of each map is the id of a call.
+type strayFinder struct {
+	callPositions map[string]int  // the index of the message with the call
+	hasResult     map[string]bool // a result follows that message directly, so the call needs no other
+	stray         map[string]int  // the index of its last result after another message, or of its first one before the call
+	preceding     int             // the index of the last message that separates results
+}
+
+func (s *strayFinder) addSeparator(m *message, index int) {
+	s.preceding = index
+	for _, c := range m.calls {
+		if c.id != "" {
+			s.callPositions[keyOf(c.id)] = index
+		}
+	}
+}
+
+func (s *strayFinder) addResult(call string, index int) {
+	at, callSeen := s.callPositions[call]
+	switch {
+	case !callSeen:
+		if _, isStray := s.stray[call]; !isStray {
+			s.stray[call] = index
+		}
+	case at == s.preceding:
+		s.hasResult[call] = true
+	case !s.hasResult[call]:
+		s.stray[call] = index
+	}
 }

@@ -114,3 +114,13 @@ func deleteLast[T comparable](list []T, v T) []T {
 	}
 	return list
 }
+
+// closesCompleted reports whether an event marks a tool call as interrupted, although a snapshot already has the call's real result.
+// The cluster writes such an event when it ends a run, because its rules read no snapshots. The ids in f must be unique already.
+func (n *uniqueIDs) closesCompleted(f *eventFields) bool {
+	if f.typ != event.TypeToolCallResult || len(n.turn.completed) == 0 {
+		return false
+	}
+	hasRealResult := n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))]
+	return hasRealResult && string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
+}

@@ -148,16 +148,7 @@ func (r *idRewriter) callStart(f *eventFields) {
 	if f.has(fParentMessageID) {
 		parent = string(f.key(fParentMessageID))
 	}
-	c := r.waiting(id)
-	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
-		c = r.calls[id] // it continues a stream, although the call already has its result
-	}
-	if c == nil {
-		c = r.addCall(id)
-		put(&r.turn.streamed, id, r.turn.streamed[id]+1)
-	} else if r.turn.streamed[id] == 0 {
-		put(&r.turn.continued, id, 1)
-	}
+	c := r.startedCall(f, id)
 	if r.restoreCall(c.uniqueID) {
 		// The call had been withdrawn, and starts again. It gets a new parent message, unless it had a message of its own, which was
 		// removed with it and can be created again.
@@ -176,6 +167,21 @@ func (r *idRewriter) callStart(f *eventFields) {
 		at := bytes.LastIndexByte(f.raw, '}') // at the end, so that it overrides a "parentMessageId":null
 		r.edits = append(r.edits, edit{at, at, `,"parentMessageId":` + quote(c.owner)})
 	}
+}
+
+// startedCall returns the call that an event continues, or adds a new one.
+func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
+	c := r.waiting(id)
+	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
+		c = r.calls[id] // it continues a stream, although the call already has its result
+	}
+	if c == nil {
+		c = r.addCall(id)
+		put(&r.turn.streamed, id, r.turn.streamed[id]+1)
+	} else if r.turn.streamed[id] == 0 {
+		put(&r.turn.continued, id, 1)
+	}
+	return c
 }
 
 // result replaces the ids of a TOOL_CALL_RESULT, and records that its call has a result.

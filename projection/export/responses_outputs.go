@@ -30,20 +30,13 @@ func outputFor(call json.RawMessage, e exchange) []json.RawMessage {
 	out, succeeded := stringObject("type", outputType, reference, id), !e.failed && !e.unfinished
 	switch {
 	case text(value, "type") == outputType:
-		out = value
-		if field(value, reference) != nil || field(value, "id") == nil { // the output of a local shell can have only an id
-			out = withText(value, reference, id)
-		}
+		out = storedOutput(value, reference, id)
 	case kind == "shell_call":
 		out = withField(out, "output", shellOutput(resultText, value, succeeded))
 	case kind == "local_shell_call":
 		out = withText(out, "output", resultText)
 	case kind == "apply_patch_call":
-		status := "completed"
-		if !succeeded || text(value, "status") == "failed" {
-			status = "failed"
-		}
-		out = withText(withText(out, "status", status), "output", cmp.Or(text(value, "output"), resultText))
+		out = patchOutput(out, resultText, value, succeeded)
 	case kind == "tool_search_call":
 		out = withField(withText(withText(out, "execution", "client"), "status", "completed"), "tools", array(listIn(value, "tools", "type")...))
 	case kind == "mcp_approval_request":
@@ -55,6 +48,23 @@ func outputFor(call json.RawMessage, e exchange) []json.RawMessage {
 		return nil
 	}
 	return []json.RawMessage{out}
+}
+
+// storedOutput returns a result that is an output item already. Its field reference gets the id of the call.
+func storedOutput(item json.RawMessage, reference, callID string) json.RawMessage {
+	if field(item, reference) == nil && field(item, "id") != nil { // the output of a local shell can have only an id
+		return item
+	}
+	return withText(item, reference, callID)
+}
+
+// patchOutput adds the status and the text of an applied patch to out. value is the result if that is JSON.
+func patchOutput(out json.RawMessage, resultText string, value []byte, succeeded bool) json.RawMessage {
+	status := "completed"
+	if !succeeded || text(value, "status") == "failed" {
+		status = "failed"
+	}
+	return withText(withText(out, "status", status), "output", cmp.Or(text(value, "output"), resultText))
 }
 
 // listIn returns the objects of a value, or of its field name, if all of them have a required field.

@@ -98,19 +98,13 @@ func (c builtInCalls) complete(reply *originalReply) {
 	for _, e := range reply.builtIn {
 		exchanges[e.providerID] = e
 	}
-	items := slices.DeleteFunc(slices.Clone(reply.pieces), func(item json.RawMessage) bool {
-		e, hasExchange := exchanges[text(item, pairField(item))]
-		return canExpire(item) || c.isOpen(item) && (!hasExchange || outputFor(item, e) == nil)
-	})
+	items := c.usableItems(reply.pieces, exchanges)
 	isWhole := len(items) == len(reply.pieces) && text(items[len(items)-1], "type") != "reasoning"
 	reply.pieces = nil
 	covered := map[string]bool{}
 	for _, item := range items {
 		id, needsID := text(item, pairField(item)), !slices.Contains(optionalID, text(item, "type"))
-		isResult := isOutput(item) && id != ""
-		lacksCall := isResult && !c.inPrompt[id]
-		lacksNeighbours := !isResult && !isWhole && needsID
-		if lacksCall || lacksNeighbours {
+		if c.isOrphan(item, id, !isWhole && needsID) {
 			continue
 		}
 		covered[cmp.Or(id, text(item, "id"))] = true
@@ -123,13 +117,30 @@ func (c builtInCalls) complete(reply *originalReply) {
 		if !isWhole && !needsID {
 			item = withoutFields(item, "id")
 		}
-		reply.pieces, c.inPrompt[id] = append(reply.pieces, c.withoutDanglingReferences(item)), true
+		reply.pieces = append(reply.pieces, c.withoutDanglingReferences(item))
+		c.inPrompt[id] = true
 	}
 	if isWhole {
 		reply.activities = nil
 	} else {
 		reply.asFunctionCalls = slices.DeleteFunc(reply.builtIn, func(e exchange) bool { return covered[e.providerID] })
 	}
+}
+
+// usableItems returns the items without those that can expire, and without the open calls for which there is no output.
+func (c builtInCalls) usableItems(items []json.RawMessage, exchanges map[string]exchange) []json.RawMessage {
+	return slices.DeleteFunc(slices.Clone(items), func(item json.RawMessage) bool {
+		e, hasExchange := exchanges[text(item, pairField(item))]
+		return canExpire(item) || c.isOpen(item) && (!hasExchange || outputFor(item, e) == nil)
+	})
+}
+
+// isOrphan reports whether the prompt lacks what an item needs: a result needs its call, and another item can need its neighbours.
+func (c builtInCalls) isOrphan(item json.RawMessage, callID string, lacksNeighbours bool) bool {
+	if isOutput(item) && callID != "" {
+		return !c.inPrompt[callID]
+	}
+	return lacksNeighbours
 }
 
 // isOpen reports whether an item is the call of a built-in tool that needs a result from the program.

@@ -13,24 +13,36 @@ func (b *Builder) status(s *step, run Run) (event.StepStatus, error) {
 	case b.run.Ended && s.awaitsRetry:
 		return event.StepFailed, nil
 	}
-	// A step waits for its next attempt, for a time (Until), or for a child run. s.children counts inner steps, and not child runs.
-	// Only a step without inner steps is checked for a child run.
-	waits := s.awaitsRetry || s.Until != 0
-	if !waits && s.children == 0 {
-		var err error
-		if waits, err = run.HasChild(s.Name); err != nil {
-			return "", err
-		}
+	waits, err := s.waits(run)
+	if err != nil {
+		return "", err
 	}
-	lease := b.run.Lease
 	switch {
 	case waits && !b.run.Ended:
 		return event.StepWaiting, nil // a wait goes on without a host
 	case waits && b.run.Status != event.StatusLost:
 		return event.StepCancelled, nil // the agent has ended without its result
-	// No host works on the last attempt: the run has ended, another host has got it, or the lease has expired or is released.
-	case b.run.Ended || s.Attempts[len(s.Attempts)-1].Epoch != b.run.Epoch || lease != nil && lease.State != event.LeaseStateHeld:
+	case b.lacksHost(s):
 		return event.StepCutOff, nil
 	}
 	return event.StepRunning, nil
+}
+
+// waits reports whether a step waits for its next attempt, for a time, or for a child run. Only a step without inner steps is
+// checked for a child run.
+func (s *step) waits(run Run) (bool, error) {
+	if s.awaitsRetry || s.Until != 0 {
+		return true, nil
+	}
+	if hasInnerSteps := s.children != 0; hasInnerSteps {
+		return false, nil
+	}
+	return run.HasChild(s.Name)
+}
+
+// lacksHost reports whether no host works on the last attempt of a step: the run has ended, another host has got it, or the lease has
+// expired or is released.
+func (b *Builder) lacksHost(s *step) bool {
+	lease := b.run.Lease
+	return b.run.Ended || s.Attempts[len(s.Attempts)-1].Epoch != b.run.Epoch || lease != nil && lease.State != event.LeaseStateHeld
 }

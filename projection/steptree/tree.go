@@ -67,6 +67,17 @@ func (b *Builder) Add(r event.Record) {
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		f[string(scan.Text(name))] = value
 	}
+	b.addAgentOutcome(f)
+	if s := b.named[f.text("told")]; s != nil {
+		b.bytes -= s.size()
+		s.Told = b.instructions.add(f)
+		b.bytes += s.size()
+	}
+	b.addToStep(r, f)
+}
+
+// addAgentOutcome stores the exception or the result of the agent, if a record has one.
+func (b *Builder) addAgentOutcome(f fields) {
 	if failure := f["failure"]; scan.IsObject(failure) {
 		text := func(name string) string { return cut(textOf(scan.Member(failure, name)), maxStackBytes) }
 		b.failure = &event.AgentFailure{Name: text("name"), Message: text("message"), Stack: text("stack")}
@@ -74,11 +85,10 @@ func (b *Builder) Add(r event.Record) {
 	if returned := f["returned"]; returned != nil {
 		b.returned = shortened(string(returned), maxStackBytes)
 	}
-	if s := b.named[f.text("told")]; s != nil {
-		b.bytes -= s.size()
-		s.Told = b.instructions.add(f)
-		b.bytes += s.size()
-	}
+}
+
+// addToStep applies a record that begins or ends an attempt of a step. It ignores other records.
+func (b *Builder) addToStep(r event.Record, f fields) {
 	name := cmp.Or(f.text("step"), f.text("begin"), f.text("retry"), f.text("cancelled"))
 	begins := name != "" && f.text("step") == "" && f.text("begin") != ""
 	s := b.named[name]

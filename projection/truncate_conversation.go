@@ -1,0 +1,148 @@
+package projection
+
+import "slices"
+
+// A conversation can be too long for a model's prompt, or for the input of a new run (an envelope). This file truncates it. It keeps or
+// omits whole groups: a [messageGroup] is one message, followed by the results of its tool calls. These groups get room, in this order:
+//
+//  1. The instructions at the start, up to half of the room. This applies only to a model provider's format.
+//  2. The newest user message.
+//  3. As many of the newest groups as fit. The oldest of them can have cut texts.
+//
+// "Room" is a number of characters. An [envelopeWriter] measures a group in the format of the output.
+
+// maxNoteChars is enough room for the note that older messages are left out, in a provider's format.
+const maxNoteChars = 600
+
+// fit returns the groups to keep. A part of the limit is reserved for text that runlog adds.
+func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
+	kept := p.fitInto(w, groups, p.MaxChars-explanationChars)
+	if !p.lacksRequiredMessage(w, kept, groups) {
+		return kept
+	}
+	kept = p.fitInto(w, groups, p.MaxChars-maxNoteChars) // a smaller reserve
+	if !p.lacksRequiredMessage(w, kept, groups) {
+		return kept
+	}
+	return nil
+}
+
+// lacksRequiredMessage reports whether kept lacks the newest message, although it is a prompt that needs it: see [Packing.ForHost].
+func (p Packing) lacksRequiredMessage(w envelopeWriter, kept, all []messageGroup) bool {
+	_, isProvider := w.(providerMeasure)
+	return isProvider && p.ForHost && !p.OlderRun && newestID(kept) != newestID(all)
+}
+
+// fitInto returns the groups to keep in room characters.
+func (p Packing) fitInto(w envelopeWriter, groups []messageGroup, room int) []messageGroup {
+	var instructions []messageGroup
+	if provider, isProvider := w.(providerMeasure); isProvider {
+		if surelyFit(provider, groups, room) {
+			return slices.Clone(groups)
+		}
+		instructions, room = fitInstructions(w, groups, room)
+	}
+	conversation := groups[len(instructions):]
+	currentTurn := sinceUserMessage(conversation)
+	room = roomBesidePinned(w, currentTurn, room)
+	kept := newestThatFit(w, conversation, room)
+	mayLackUserMessage := len(currentTurn) > 1 && len(kept) <= len(currentTurn) // or it is cut
+	if mayLackUserMessage && !p.OlderRun {
+		kept = fitTurn(w, currentTurn, room)
+	}
+	return slices.Concat(instructions, kept)
+}
+
+// fitInstructions returns the groups at the start that are instructions or the summary, as far as they fit into half of the room.
+func fitInstructions(w envelopeWriter, groups []messageGroup, room int) (kept []messageGroup, roomLeft int) {
+	roomLeft = room
+	for i, group := range groups {
+		if !group.staysFirst() {
+			return groups[:i], roomLeft
+		}
+		size := w.chars(group)
+		if roomLeft-size < room/2 {
+			return groups[:i], roomLeft
+		}
+		roomLeft -= size
+	}
+	return groups, roomLeft
+}
+
+// roomBesidePinned subtracts the pinned content, which is always sent, such as the files of the newest user message. That reduces the
+// room for older groups, but never the room that the current turn needs.
+func roomBesidePinned(w envelopeWriter, currentTurn []messageGroup, room int) int {
+	pinned := total(currentTurn, func(g messageGroup) int { return g.pinnedChars })
+	if pinned <= 0 {
+		return room
+	}
+	neededByTurn := min(room, total(currentTurn, w.chars))
+	return max(room-pinned, neededByTurn)
+}
+
+// fitTurn keeps the user message with which a turn begins, and the newest groups that fit beside it. If possible, it reserves room
+// for a shortened last group, because a model would repeat a tool call that it does not see.
+func fitTurn(w envelopeWriter, turn []messageGroup, room int) []messageGroup {
+	userMessage, replies, last := turn[:1], turn[1:], turn[len(turn)-1]
+	uncutChars := w.chars(last)
+	readableChars := w.chars(last.cut(minOlderLength))
+	shortestChars := w.chars(last.cut(slices.Min(cutLengths)))
+	for _, reserved := range []int{readableChars, shortestChars, 0} {
+		kept := newestThatFit(w, userMessage, room-min(reserved, uncutChars))
+		if len(kept) > 0 {
+			return slices.Concat(kept, newestThatFit(w, replies, room-w.chars(kept[0])))
+		}
+	}
+	return newestThatFit(w, turn, room)
+}
+
+// cutLengths contains the lengths to which texts are cut. They are tried in this order until a group fits.
+var cutLengths = []int{20_000, 5_000, 2_000, 1_000, 500, 200, 100, 50, 20}
+
+// minOlderLength is the minimum length for texts of an older group. If it must be cut below that, it is omitted.
+const minOlderLength = 200
+
+// newestThatFit returns the newest groups that have together at most room characters. The oldest of them can have cut texts.
+func newestThatFit(w envelopeWriter, groups []messageGroup, room int) []messageGroup {
+	for i, group := range slices.Backward(groups) {
+		size := w.chars(group)
+		if size > room {
+			return prependCut(w, group, groups[i+1:], room)
+		}
+		room -= size
+	}
+	return groups
+}
+
+// prependCut cuts the texts of a group until it fits into room, and puts it before the newer groups. If it never fits, it is omitted.
+func prependCut(w envelopeWriter, group messageGroup, newer []messageGroup, room int) []messageGroup {
+	for _, length := range cutLengths {
+		if len(newer) > 0 && length < minOlderLength {
+			break
+		}
+		if shortened := group.cut(length); w.chars(shortened) <= room {
+			return append([]messageGroup{shortened}, newer...)
+		}
+	}
+	return newer
+}
+
+// sinceUserMessage returns the newest message of the user, and the groups after it.
+func sinceUserMessage(groups []messageGroup) []messageGroup {
+	for i, g := range slices.Backward(groups) {
+		if g.messages[0].role == roleUser {
+			return groups[i:]
+		}
+	}
+	return nil
+}
+
+// newestID returns the id of the last message that is no activity.
+func newestID(groups []messageGroup) string {
+	for _, g := range slices.Backward(groups) {
+		if g.messageCount > 0 {
+			return g.messages[len(g.messages)-1].id
+		}
+	}
+	return ""
+}
