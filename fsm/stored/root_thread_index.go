@@ -79,20 +79,31 @@ func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
 		if err != nil {
 			return err
 		}
-		if was && (!is || t.Was != t.Activity) {
-			w.del(RootActivityKey(t.Was, fp))
-		}
-		if is && (!was || t.Was != t.Activity) {
-			w.Put(RootActivityKey(t.Activity, fp), []byte(id))
-		}
-		switch {
-		case was && !is:
-			w.del(rootIDKey(id))
-		case is && !was:
-			w.Put(rootIDKey(id), nil)
-		}
+		w.updateRootThread(id, fp, rootChange{was: was, is: is, oldActivity: t.Was, activity: t.Activity})
 	}
 	return w.Err
+}
+
+// rootChange says whether the index has a thread before and after an overlay, and with which time of activity.
+type rootChange struct {
+	was, is               bool
+	oldActivity, activity event.Time
+}
+
+// updateRootThread writes and deletes the entries of one thread.
+func (w *Writer) updateRootThread(id event.ThreadID, fp Fingerprint, c rootChange) {
+	if c.was && (!c.is || c.oldActivity != c.activity) {
+		w.del(RootActivityKey(c.oldActivity, fp))
+	}
+	if c.is && (!c.was || c.oldActivity != c.activity) {
+		w.Put(RootActivityKey(c.activity, fp), []byte(id))
+	}
+	switch {
+	case c.was && !c.is:
+		w.del(rootIDKey(id))
+	case c.is && !c.was:
+		w.Put(rootIDKey(id), nil)
+	}
 }
 
 // rootPhases has the kinds of keys that building reads, in its order. The first two phases remove the old entries of the index. The

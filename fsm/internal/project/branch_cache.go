@@ -42,15 +42,8 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if err != nil {
 		return branch, nil, rd.state.StopIfDamaged(err)
 	}
-	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
-	t := cache.acquire(key)
-	// The cached transcript is already beyond the wanted end, and is too large to be computed again for each read. Such a
-	// branch has a second entry in the cache, for the readers that are behind.
-	if t != nil && t.fold != nil && t.fold.Size() > largeTranscriptBytes && read.CompareCursors(t.at, end) > 0 {
-		cache.release(key, t)
-		key.behind = true
-		t = cache.acquire(key)
-	}
+	end := event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
+	key, t := acquireBranch(cache, run.Thread, end)
 	// Another reader holds the entry, and waits for the archive or for memory. Compute the branch without the cache.
 	if t == nil {
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
@@ -58,7 +51,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	}
 	release = func() { cache.release(key, t) }
 	// First try to continue the cached transcript. It must be valid, and must not be beyond the wanted end.
-	if t.deleted == deleted && t.fold != nil && read.CompareCursors(t.at, end) <= 0 {
+	if t.deleted == deleted && t.fold != nil && !t.isBeyond(end) {
 		ctx := memory.OnWait(ctx, t.lock.stall)
 		if err := t.reserve(ctx); err != nil {
 			release()
@@ -81,11 +74,30 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	}
 	// A valid transcript that ends later stays in the cache. If a run was deleted meanwhile, the next reader finds another
 	// count of deleted runs, and computes the branch again.
-	if t.deleted != deleted || t.fold == nil || read.CompareCursors(t.at, end) <= 0 {
+	if t.deleted != deleted || t.fold == nil || !t.isBeyond(end) {
 		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
 		t.branch = cachedBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
 	}
 	return branch, release, nil
+}
+
+// acquireBranch locks the cache's entry for a read of a thread's branch up to end. The entry is nil if it is not available.
+func acquireBranch(cache *transcriptCache, thread event.ThreadID, end event.ThreadCursor) (transcriptKey, *threadTranscript) {
+	key := transcriptKey{thread: thread, branch: true}
+	t := cache.acquire(key)
+	// The cached transcript is already beyond the wanted end, and is too large to be computed again for each read. Such a
+	// branch has a second entry in the cache, for the readers that are behind.
+	if t != nil && t.fold != nil && t.fold.Size() > largeTranscriptBytes && t.isBeyond(end) {
+		cache.release(key, t)
+		key.behind = true
+		t = cache.acquire(key)
+	}
+	return key, t
+}
+
+// isBeyond reports whether the transcript has events after end.
+func (t *threadTranscript) isBeyond(end event.ThreadCursor) bool {
+	return read.CompareCursors(t.at, end) > 0
 }
 
 // isCacheable reports whether a chain of runs can be cached. That needs two things: only later runs can change the chain, and
@@ -110,20 +122,8 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	if err != nil || !complete || len(later) == 0 || later[0].Run.SID != t.branch.head {
 		return false, err
 	}
-	// missing is the parent at which the cached branch stopped, because it was not found. A new run with that id would
-	// continue the branch at its beginning, and a retry can belong into its middle. The cached transcript can add neither.
-	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.branch.missing }) {
-		return false, nil
-	}
-	// If the missing parent is itself on the branch, the parents form a circle. Where a circle is cut depends on the head, so
-	// the new branch can begin at another run.
-	if t.branch.missing != "" && slices.ContainsFunc(t.branch.runs, func(r projection.ThreadRun) bool { return r.RunID == t.branch.missing }) {
-		return false, nil
-	}
-	chain, _ := chainTo(later, run.ID, true)
-	chain = runsInHistory(chain, run.ID)
-	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]
-	if !beginsAtCachedHead || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {
+	chain := t.branch.continuation(later, run.ID)
+	if chain == nil {
 		return false, nil
 	}
 	// If one of these reads must wait for the archive, all of them give up their views of Badger.
@@ -145,6 +145,28 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	t.branch.head, t.branch.runs = run.SID, append(t.branch.runs[:len(t.branch.runs)-1], threadRuns(chain)...)
 	t.branch.runs[len(t.branch.runs)-1].Tail = at
 	return true, nil
+}
+
+// continuation returns the runs from the head of the cached branch to the run id, or nil if they cannot simply be added to it. later
+// has the runs of the thread from that head on.
+func (b *cachedBranch) continuation(later []*state.RunRead, id event.RunID) []*state.RunRead {
+	// missing is the parent at which the cached branch stopped, because it was not found. A new run with that id would
+	// continue the branch at its beginning, and a retry can belong into its middle. The cached transcript can add neither.
+	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == b.missing }) {
+		return nil
+	}
+	// If the missing parent is itself on the branch, the parents form a circle. Where a circle is cut depends on the head, so
+	// the new branch can begin at another run.
+	if b.missing != "" && slices.ContainsFunc(b.runs, func(r projection.ThreadRun) bool { return r.RunID == b.missing }) {
+		return nil
+	}
+	chain, _ := chainTo(later, id, true)
+	chain = runsInHistory(chain, id)
+	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]
+	if !beginsAtCachedHead || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {
+		return nil
+	}
+	return chain
 }
 
 // readFrom opens the runs of a thread from a position on. complete is false if they are too many. The caller closes them,

@@ -174,43 +174,20 @@ func (rd *RetryReader) wasMade(call event.CallID, from event.ThreadID) (bool, er
 // checkChild is for a run that has failed in a step. It refuses the retry if that step has called a child, and would get
 // the same failure again.
 func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, plans *childPlans) error {
-	var child event.RunID
-	isFinal := false  // the call has an end that no retry changes
-	cleaning := false // a host can get a cleanup of the child before the retry continues that child
-	err := rd.state.Lookup(func() error {
-		// The first run of a child's thread has the thread's id. If there is no such run, the step has called no child.
-		if _, err := rd.state.FindRun(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) {
-			return nil
-		} else if err != nil && !errors.Is(err, event.ErrRunDeleted) {
-			return err
-		}
-		// r is the run that decides the call: the child, or a run that resumes or retries it. It is nil if it is deleted.
-		r, ended, err := state.FindCall(rd.state, thread)
-		child = event.RunID(thread)
-		if r != nil && err == nil {
-			child = r.ID
-			hasCleanups := r.Failed() && r.Dispatch.Cleanups > 0
-			willCleanUp := !r.Ended() && r.Dispatch.TimedOut() && rd.state.OpenRuns.CleansUpAfterFailure(r.ID)
-			cleaning = hasCleanups || willCleanUp
-		}
-		isFinal = ended && (r == nil || !r.Failed())
-		stillRuns := !ended && !cleaning
-		completed := r != nil && r.Status == event.StatusCompleted
-		if stillRuns || completed {
-			child = "" // it is no obstacle to the retry
-		}
+	var call blockingCall
+	err := rd.state.Lookup(func() (err error) {
+		call, err = findBlockingCall(rd.state, thread)
 		return err
 	})
 	switch {
-	// The step has no child, or its child is no obstacle.
-	case child == "" || err != nil:
+	case call.child == "" || err != nil:
 		return rd.state.StopIfDamaged(err)
-	// The child was deleted, or has ended in a way that cannot be retried.
-	case isFinal:
-		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
-	case cleaning:
-		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: child}
+	case call.isFinal:
+		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: call.child}
+	case call.cleansUp:
+		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: call.child}
 	}
+	child := call.child
 	// The child has failed, so the retry will retry it, too. That must be possible.
 	_, err = plans.of(ctx, child)
 	refusal, refused := errors.AsType[*event.NotRetryable](err)
@@ -223,6 +200,42 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 	// Force would override the child's refusal. So the refusal keeps its reason, and names the innermost child that causes it.
 	refusal.ChildRunID = cmp.Or(refusal.ChildRunID, child)
 	return refusal
+}
+
+// blockingCall is a step's call of a child that can prevent a retry.
+type blockingCall struct {
+	child    event.RunID // empty if the step has no child, or if that still runs or has completed
+	isFinal  bool        // the child was deleted, or has an end that no retry changes
+	cleansUp bool        // a host can get a cleanup of the child before the retry continues that child
+}
+
+// findBlockingCall looks up the call with that thread. The caller holds the state's lock.
+func findBlockingCall(s *state.State, thread event.ThreadID) (blockingCall, error) {
+	// The first run of a child's thread has the thread's id. If there is no such run, the step has called no child.
+	_, err := s.FindRun(event.RunID(thread))
+	if errors.Is(err, event.ErrRunNotFound) {
+		return blockingCall{}, nil
+	}
+	if err != nil && !errors.Is(err, event.ErrRunDeleted) {
+		return blockingCall{}, err
+	}
+	// r is the run that decides the call: the child, or a run that resumes or retries it. It is nil if it is deleted.
+	r, ended, err := state.FindCall(s, thread)
+	if err != nil {
+		return blockingCall{}, err
+	}
+	call := blockingCall{child: event.RunID(thread), isFinal: ended && (r == nil || !r.Failed())}
+	if r != nil {
+		hasCleanups := r.Failed() && r.Dispatch.Cleanups > 0
+		willCleanUp := !r.Ended() && r.Dispatch.TimedOut() && s.OpenRuns.CleansUpAfterFailure(r.ID)
+		call.child, call.cleansUp = r.ID, hasCleanups || willCleanUp
+	}
+	stillRuns := !ended && !call.cleansUp
+	completed := r != nil && r.Status == event.StatusCompleted
+	if stillRuns || completed {
+		return blockingCall{}, nil
+	}
+	return call, nil
 }
 
 // RetriedSteps returns what a retry continues; see [earlier.Retried]. It has the content of step records, so only writers of all

@@ -70,45 +70,52 @@ func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) 
 	if err != nil {
 		return 0, false, err
 	}
-	// Stream ids grow in order of creation. oldestOpen becomes the oldest run with an interrupt that can have been open when
-	// the current run started. oldestResumed becomes the oldest run with an interrupt that the current run resumes. Of an
-	// interrupt, AskedBy is the run that has raised it, and Answered the run that has resumed it.
-	older := func(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
-	oldestOpen, oldestResumed := current.SID, current.SID
-	for _, i := range interrupts { // in any order
-		switch {
-		// The current run or a later one has raised this interrupt. It may have replaced an older interrupt with the same id,
-		// of which nothing is stored any more. So every run can matter, which the zero id says.
-		case !older(i.AskedBy, current.SID):
-			oldestOpen, oldestResumed = stored.StreamID{}, stored.StreamID{}
-		// The interrupt was closed before the current run, so it does not matter. The exception is Stays: the run with the
-		// decision did not succeed, so its tool can be unfinished.
-		case i.Status != event.InterruptPending && older(i.Answered, current.SID) && !i.Stays:
-			continue
-		case i.Answered == current.SID && older(i.AskedBy, oldestResumed):
-			oldestResumed = i.AskedBy
-		}
-		if older(i.AskedBy, oldestOpen) {
-			oldestOpen = i.AskedBy
-		}
-	}
+	oldestOpen, oldestResumed := oldestInterruptedRuns(interrupts, current)
 	if oldestOpen == current.SID {
 		return 0, false, nil
 	}
 	// Go back from the newest run. The search ends only at a completed run before oldestOpen, because until there an open
 	// interrupt can be the repetition of an older one.
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
-		if older(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
+		if isOlder(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
 			return false
 		}
 		first = r.Ordinal
 		// Another run can have left steps in two cases. It has resumed interrupts and did not succeed. Or it came after an
 		// interrupt that the current run resumes.
-		needed = needed || r.SID != current.SID && (state.ReopensInterrupts(r) || current.Answers > 0 && older(oldestResumed, r.SID))
+		needed = needed || r.SID != current.SID && (state.ReopensInterrupts(r) || current.Answers > 0 && isOlder(oldestResumed, r.SID))
 		return true
 	})
 	return first, needed, err
 }
+
+// oldestInterruptedRuns returns the oldest run with an interrupt that can have been open when the current run started, and the oldest
+// run with an interrupt that it resumes. Each is the current run if there is none. Of an interrupt, AskedBy is the run that has raised
+// it, and Answered the run that has resumed it.
+func oldestInterruptedRuns(interrupts map[stored.Fingerprint]*stored.Interrupt, current *stored.Run) (oldestOpen, oldestResumed stored.StreamID) {
+	oldestOpen, oldestResumed = current.SID, current.SID
+	for _, i := range interrupts { // in any order
+		switch {
+		// The current run or a later one has raised this interrupt. It may have replaced an older interrupt with the same id,
+		// of which nothing is stored any more. So every run can matter, which the zero id says.
+		case !isOlder(i.AskedBy, current.SID):
+			oldestOpen, oldestResumed = stored.StreamID{}, stored.StreamID{}
+		// The interrupt was closed before the current run, so it does not matter. The exception is Stays: the run with the
+		// decision did not succeed, so its tool can be unfinished.
+		case i.Status != event.InterruptPending && isOlder(i.Answered, current.SID) && !i.Stays:
+			continue
+		case i.Answered == current.SID && isOlder(i.AskedBy, oldestResumed):
+			oldestResumed = i.AskedBy
+		}
+		if isOlder(i.AskedBy, oldestOpen) {
+			oldestOpen = i.AskedBy
+		}
+	}
+	return oldestOpen, oldestResumed
+}
+
+// isOlder reports whether the run a was created before b. Stream ids grow in order of creation.
+func isOlder(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
 
 // earlierLog is an [earlier.Log] for one request.
 type earlierLog struct {

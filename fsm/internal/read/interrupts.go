@@ -30,12 +30,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 		return nil, nil, err
 	}
 	status := cmp.Or(q.Status, event.InterruptPending)
-	now := rd.state.Clock().TimeOfDay()
-	// An expired interrupt is stored as pending. Only the time tells the two apart.
-	onlyPending := status == event.InterruptPending || status == event.InterruptExpired
-	candidates, err := storedInterrupts(rd.state, q.ThreadID, onlyPending, func(i *stored.Interrupt) bool {
-		return state.StatusAt(i, now) == status && (after == nil || state.CompareInterrupts(after, i) < 0)
-	})
+	candidates, err := interruptsWithStatus(rd.state, q.ThreadID, status, after)
 	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
 	var interrupted *stored.Run // of the last candidate; nil if it was deleted a moment ago
 	for n, i := range candidates {
@@ -46,7 +41,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) > limit {
 			break
 		}
-		if interrupted == nil || !strings.HasPrefix(string(interrupted.Thread), q.Prefix) || q.Agent != "" && q.Agent != interrupted.Agent() || !visible(interrupted.Thread) {
+		if interrupted == nil || !matchesInterruptedRun(interrupted, &q) || !visible(interrupted.Thread) {
 			continue
 		}
 		var v *event.ListedInterrupt
@@ -57,6 +52,21 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 		}
 	}
 	return page, cursors, rd.state.StopIfDamaged(err)
+}
+
+// interruptsWithStatus returns the interrupts that have a status now, and come after the cursor. after can be nil.
+func interruptsWithStatus(s *state.State, thread event.ThreadID, status event.InterruptStatus, after *stored.Interrupt) ([]*stored.Interrupt, error) {
+	now := s.Clock().TimeOfDay()
+	// An expired interrupt is stored as pending. Only the time tells the two apart.
+	onlyPending := status == event.InterruptPending || status == event.InterruptExpired
+	return storedInterrupts(s, thread, onlyPending, func(i *stored.Interrupt) bool {
+		return state.StatusAt(i, now) == status && (after == nil || state.CompareInterrupts(after, i) < 0)
+	})
+}
+
+// matchesInterruptedRun reports whether the run that has raised an interrupt passes the filters of a query.
+func matchesInterruptedRun(r *stored.Run, q *event.InterruptQuery) bool {
+	return strings.HasPrefix(string(r.Thread), q.Prefix) && (q.Agent == "" || q.Agent == r.Agent())
 }
 
 func headUnlessDeleted(s *state.State, id event.RunID) (*stored.Run, error) {

@@ -100,3 +100,13 @@ func ListedBySID(s *state.State, sid stored.StreamID) (ListedRun, error) {
 	read.Close()
 	return ListedRun{Run: read.Run}, nil
 }
+
+// EachRun calls f with the runs that can match the query, in its order.
+func EachRun(ctx context.Context, s *state.State, q event.RunQuery, f func(*stored.Run) bool) error {
+	l, err := newLister(s, &q, stored.StreamID{}, nil)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	return l.each(ctx, f)
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -97,4 +98,23 @@ func appendRunsOf(sids []stored.StreamID, txn *badger.Txn, threads []event.Threa
 
 func sortSIDs(sids []stored.StreamID) {
 	slices.SortFunc(sids, func(a, b stored.StreamID) int { return bytes.Compare(a[:], b[:]) })
+}
+
+// fewRuns contains the runs that a [prefixLookup] has found.
+type fewRuns struct {
+	view *stored.View // nil if there are too many
+	sids []stored.StreamID
+}
+
+// findFew looks up the runs with a prefix, if they are few. The caller closes the view.
+func findFew(s *state.State, lookup prefixLookup) (few fewRuns, err error) {
+	if err = s.Lookup(func() error { few.view = s.View(); return nil }); err != nil {
+		return few, err
+	}
+	var whole bool
+	if few.sids, whole, err = lookup.find(few.view, fewPrefixed); !whole {
+		few.view.Close()
+		few.view = nil
+	}
+	return few, err
 }

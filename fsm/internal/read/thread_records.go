@@ -41,7 +41,8 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 	// cursor also contains an era, which Place removes and ordinalOf adds.
 	at := after
 	var ahead ThreadPrefetch
-	for maxRecords > 0 && maxBytes > 0 {
+	room := pageRoom{records: maxRecords, bytes: maxBytes}
+	for room.isLeft() {
 		s, deleted, err := rd.state.ReadPosition(id, at.Ordinal.Place())
 		if err != nil || s == nil && deleted == nil {
 			return page, rd.state.StopIfDamaged(err)
@@ -53,32 +54,14 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 			if at.Offset < deleted.Tail && !fromStart {
 				return rd.endBeforePurged(ctx, id, page, at)
 			}
-			at = event.ThreadCursor{Ordinal: at.Ordinal + 1}
-			if err = ctx.Err(); err == nil && fromStart {
-				at.Ordinal, err = rd.nextRun(ctx, id, at.Ordinal)
-			}
-			if err != nil {
+			if at, err = rd.afterDeletedRun(ctx, id, at, fromStart); err != nil {
 				return page, rd.state.StopIfDamaged(err)
 			}
 			page.Next = at
 			continue
 		}
 		at.Ordinal = ordinalOf(rd.state, s.Run)
-		// An Unheard run is queued or was skipped, and its events are left out. A queued run comes after an open one, where
-		// the read stops. So this run was skipped, and the cursor only moves to its end.
-		if s.Run.Dispatch.Unheard() {
-			if CompareCursors(page.Next, event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}) < 0 && s.Run.Ended() {
-				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}
-			}
-		} else if err = ahead.Before(ctx, s, at.Offset); err == nil && at.Offset < s.Run.Tail {
-			err = s.Each(ctx, at.Offset, func(r event.Record) bool {
-				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
-				page.Records = append(page.Records, event.ThreadRecord{Run: s.Run.ID, Cursor: page.Next, Record: r})
-				maxRecords--
-				maxBytes -= len(r.Raw)
-				return maxRecords > 0 && maxBytes > 0
-			})
-		}
+		err = room.fill(ctx, &page, s, at, &ahead)
 		tail, ended := s.Run.Tail, s.Run.Ended()
 		s.Close()
 		// The run was deleted during the read. The next round finds it deleted, at the offset that this round has reached.
@@ -91,13 +74,51 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 		if err != nil {
 			return page, rd.state.StopIfDamaged(err)
 		}
-		// The read stays in this run if the run is open, if the cursor is beyond its tail, or if the page was full before its tail.
-		if reached := page.Next; !ended || at.Offset > tail || reached.Ordinal == at.Ordinal && reached.Offset < tail {
+		isFullBeforeTail := page.Next.Ordinal == at.Ordinal && page.Next.Offset < tail
+		if !ended || at.Offset > tail || isFullBeforeTail {
 			return page, nil
 		}
 		at = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 	}
 	return page, nil
+}
+
+// afterDeletedRun returns the cursor after the deleted run at. A reader from the thread's beginning skips further deleted runs, too.
+func (rd *ThreadReader) afterDeletedRun(ctx context.Context, id event.ThreadID, at event.ThreadCursor, fromStart bool) (event.ThreadCursor, error) {
+	next := event.ThreadCursor{Ordinal: at.Ordinal + 1}
+	err := ctx.Err()
+	if err == nil && fromStart {
+		next.Ordinal, err = rd.nextRun(ctx, id, next.Ordinal)
+	}
+	return next, err
+}
+
+// pageRoom is how much more a page may have.
+type pageRoom struct{ records, bytes int }
+
+func (room *pageRoom) isLeft() bool { return room.records > 0 && room.bytes > 0 }
+
+// fill adds the events of the run s to a page, beginning at the cursor at, while there is room.
+func (room *pageRoom) fill(ctx context.Context, page *event.ThreadRecordPage, s *state.RunRead, at event.ThreadCursor, ahead *ThreadPrefetch) error {
+	// An Unheard run is queued or was skipped, and its events are left out. A queued run comes after an open one, where
+	// the read stops. So this run was skipped, and the cursor only moves to its end.
+	if s.Run.Dispatch.Unheard() {
+		end := event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}
+		if CompareCursors(page.Next, end) < 0 && s.Run.Ended() {
+			page.Next = end
+		}
+		return nil
+	}
+	if err := ahead.Before(ctx, s, at.Offset); err != nil || at.Offset >= s.Run.Tail {
+		return err
+	}
+	return s.Each(ctx, at.Offset, func(r event.Record) bool {
+		page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
+		page.Records = append(page.Records, event.ThreadRecord{Run: s.Run.ID, Cursor: page.Next, Record: r})
+		room.records--
+		room.bytes -= len(r.Raw)
+		return room.isLeft()
+	})
 }
 
 // endBeforePurged ends a page before a purged run. If nothing was read before the gap, it returns the error that says where the

@@ -60,9 +60,7 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 	// again says that this claim is a retry, and has got the run at its first attempt: the lease, held or expired, has the
 	// claim's holder and idempotency key. The claim then gets the same epoch.
 	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
-	// changed says that the leader's pick is outdated: since then, the run has got a host, has ended, or was cancelled.
-	changed := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
-	if !again && (changed || paused(tx, r) || checkReady(tx, r, c.Agent) != nil || checkConcurrency(tx, r) != nil) {
+	if !again && !isClaimable(tx, r, c, p) {
 		return nil, nil
 	}
 	r = writableRun(tx, r)
@@ -72,15 +70,7 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 		return r, nil
 	}
 	if r.Lease == event.LeaseStateLapsed {
-		// The lease has expired, so the previous host counts as dead. The run may have crashed it. p.Company is the number of
-		// runs on that host that are equally suspect. If the run was alone, the death counts against it as a "strike". After
-		// too many strikes the run fails, and the claim does not get it.
-		d := r.Dispatch.OrZero()
-		d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
-		if tx.level >= event.LevelEndings {
-			d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
-		}
-		if r.SetDispatch(d); d.Strikes > c.MaxTakeovers {
+		if hasTooManyStrikes := recordHostDeath(tx, r, c, p); hasTooManyStrikes {
 			_, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
 			return nil, err
 		}
@@ -91,6 +81,26 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 	holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
 	leaseChanged(tx, r, true)
 	return r, nil
+}
+
+// isClaimable reports whether a claim may get the run that the leader has picked for it.
+func isClaimable(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) bool {
+	// Since the pick, the run can have got a host, have ended, or have been cancelled.
+	isOutdated := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
+	return !isOutdated && !paused(tx, r) && checkReady(tx, r, c.Agent) == nil && checkConcurrency(tx, r) == nil
+}
+
+// recordHostDeath is for a run whose lease has expired, so that its previous host counts as dead. The run may have crashed it.
+// p.Company is the number of runs on that host that are equally suspect. If the run was alone, the death counts against it as a
+// "strike". After too many strikes the run must fail.
+func recordHostDeath(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (hasTooManyStrikes bool) {
+	d := r.Dispatch.OrZero()
+	d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
+	if tx.level >= event.LevelEndings {
+		d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
+	}
+	r.SetDispatch(d)
+	return d.Strikes > c.MaxTakeovers
 }
 
 // checkReady refuses to give a run to a host for that agent, if the run is for another one or still waits.

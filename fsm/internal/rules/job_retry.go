@@ -40,17 +40,7 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	if _, refusal, err := existingRun(tx, c.Run); err != nil || refusal == nil || refusal.Code() != event.CodeRunNotFound {
 		return refuse(event.ErrRunExists), err
 	}
-	// The retry gets the settings of the failed run.
-	d := failed.Dispatch.OrZero()
-	c.Agent, c.Limit, c.RetainMs, c.Metadata = d.Agent, d.Limit, failed.RetainMs, failed.Metadata
-	// TakeoverMs is how long a run may be without a host. A run that was created by its host can have none, or 0. But the retry
-	// begins without a host, so it needs time to get one.
-	if c.TakeoverMs = failed.TakeoverMs; stored.OrZero(c.TakeoverMs) == 0 {
-		c.TakeoverMs = new(int64(event.DefaultReleaseWindowMs))
-	}
-	if !failed.Strict {
-		c.Grammar = event.GrammarLenient
-	}
+	inheritSettings(c, failed)
 	// If the retry of an earlier turn is still open, this one queues behind it.
 	c.Enqueue = after.Behind
 	result, err := createNewRun(tx, position, c, failed)
@@ -65,6 +55,21 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 		leaseChanged(tx, r, false)
 	}
 	return result, markPassed(tx, after.Passed)
+}
+
+// inheritSettings gives a retry the settings of the failed run.
+func inheritSettings(c *event.CreateRun, failed *stored.Run) {
+	d := failed.Dispatch.OrZero()
+	c.Agent, c.Limit, c.RetainMs, c.Metadata = d.Agent, d.Limit, failed.RetainMs, failed.Metadata
+	// TakeoverMs is how long a run may be without a host. A run that was created by its host can have none, or 0. But the retry
+	// begins without a host, so it needs time to get one.
+	c.TakeoverMs = failed.TakeoverMs
+	if stored.OrZero(c.TakeoverMs) == 0 {
+		c.TakeoverMs = new(int64(event.DefaultReleaseWindowMs))
+	}
+	if !failed.Strict {
+		c.Grammar = event.GrammarLenient
+	}
 }
 
 // idleRuns returns a function that reports whether a forced retry may pass a run. The node that proposed the retry has listed the idle

@@ -32,14 +32,8 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if p.repeated() {
 		return p.duplicate(r, b), nil
 	}
-	if r.Ended() {
-		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
-	}
-	if refusal := checkWaiting(r); refusal != nil {
-		return refuse(refusal), nil
-	}
-	if b.Expect != nil && *b.Expect != r.Tail {
-		return refuse(&event.OffsetConflict{Expected: *b.Expect, Tail: r.Tail}), nil
+	if refusal := checkPosition(r, b); refusal != nil {
+		return event.Result{Refusal: refusal}, nil
 	}
 	if refusal := p.checkGap(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
@@ -57,6 +51,20 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 		return event.Result{Refusal: refusal}, err
 	}
 	return writeBatch(tx, writableRun(tx, r), b, p, walk)
+}
+
+// checkPosition refuses a batch if the run has ended or waits, or if its tail is not the expected offset.
+func checkPosition(r *stored.Run, b *event.Batch) event.Refusal {
+	if r.Ended() {
+		return &event.RunEnded{TerminalOffset: r.Terminal}
+	}
+	if refusal := checkWaiting(r); refusal != nil {
+		return refusal
+	}
+	if b.Expect != nil && *b.Expect != r.Tail {
+		return &event.OffsetConflict{Expected: *b.Expect, Tail: r.Tail}
+	}
+	return nil
 }
 
 // checkEpoch refuses a writer that does not use the run's current epoch.

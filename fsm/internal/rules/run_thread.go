@@ -121,21 +121,10 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 			if i == nil {
 				return &event.InterruptNotPending{InterruptID: resume.InterruptID}, nil
 			}
-			again, err := repeatsDecision(tx, r, events[n].Raw, i)
-			if err != nil {
-				return nil, err
+			if refusal, err := checkResumable(tx, r, events[n].Raw, i, resume, sender); refusal != nil || err != nil {
+				return refusal, err
 			}
-			switch late, err := comesLate(tx, r, i, resume); {
-			case err != nil:
-				return nil, err
-			// The interrupt already has a decision, and r is no retry that may repeat it.
-			case i.Status != event.InterruptPending && !again:
-				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
-			// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
-			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
-				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil
-			case late:
-				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
+			switch {
 			case seen[i.ID]:
 				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil
 			case i.Terms.ExpectsApproval && !resume.Cancelled && !event.AnswerDecides(&events[n], i.ID):
@@ -143,6 +132,29 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 			}
 			seen[i.ID] = true
 		}
+	}
+	return nil, nil
+}
+
+// checkResumable refuses a decision on the interrupt i if that is not pending, has expired, or needs another credential. started is
+// the event with the decision.
+func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt, resume event.Answer, sender *event.Sender) (event.Refusal, error) {
+	again, err := repeatsDecision(tx, r, started, i)
+	if err != nil {
+		return nil, err
+	}
+	late, err := comesLate(tx, r, i, resume)
+	switch {
+	case err != nil:
+		return nil, err
+	// The interrupt already has a decision, and r is no retry that may repeat it.
+	case i.Status != event.InterruptPending && !again:
+		return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
+	// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
+	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.AnswerHasPayload(started, i.ID)):
+		return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: r.Thread}}, nil
+	case late:
+		return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
 	}
 	return nil, nil
 }

@@ -40,6 +40,11 @@ func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event
 	case c.Holder == "" || r.Ended():
 		return event.Result{Run: r.View()}, nil
 	}
+	return leaseRunStream(tx, r, c, again)
+}
+
+// leaseRunStream acquires the lease of an existing run. again says that the request repeats an acquisition.
+func leaseRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, again bool) (event.Result, error) {
 	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key})
 	// leased is the copy of the run that has the new lease. Only a new lease takes the settings of the request.
 	leased := tx.changes.Runs[r.SID]
@@ -58,20 +63,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	if c.Epoch != nil && *c.Epoch > 0 {
 		return refuse(&event.Fenced{Epoch: *c.Epoch}), nil
 	}
-	// The thread is that of the request, or else that of RUN_STARTED, or else one with the run's own id.
-	thread, parent := event.ThreadID(c.Run), event.RunID("")
-	if events := c.Messages.Events; len(events) > 0 && events[0].Header.Type == event.TypeRunStarted {
-		h := &events[0].Header
-		if event.CheckID("threadId", string(h.ThreadID)) == nil {
-			thread = h.ThreadID
-		}
-		if event.CheckID("parentRunId", string(h.ParentRunID)) == nil {
-			parent = h.ParentRunID
-		}
-	}
-	if c.Thread != "" {
-		thread = c.Thread
-	}
+	thread, parent := threadAndParentOf(c)
 	// false gives the run the lenient grammar.
 	r := newRun(tx, position, c.Run, thread, parent, false)
 	r.SetOrigin(c.Sender, nil)
@@ -91,6 +83,30 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 			return event.Result{Refusal: refusal}, err
 		}
 	}
+	return addRunStream(tx, r, c, walk)
+}
+
+// threadAndParentOf returns the thread and the parent of a new run. The thread is that of the request, or else that of RUN_STARTED, or
+// else one with the run's own id.
+func threadAndParentOf(c *event.OpenRunStream) (event.ThreadID, event.RunID) {
+	thread, parent := event.ThreadID(c.Run), event.RunID("")
+	if events := c.Messages.Events; len(events) > 0 && events[0].Header.Type == event.TypeRunStarted {
+		h := &events[0].Header
+		if event.CheckID("threadId", string(h.ThreadID)) == nil {
+			thread = h.ThreadID
+		}
+		if event.CheckID("parentRunId", string(h.ParentRunID)) == nil {
+			parent = h.ParentRunID
+		}
+	}
+	if c.Thread != "" {
+		thread = c.Thread
+	}
+	return thread, parent
+}
+
+// addRunStream stores a new run that has passed all checks. walk is the state of its grammar, or nil if it has no events.
+func addRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, walk *event.Walk) (event.Result, error) {
 	if err := planRun(tx, r, &event.CreateRun{Holder: c.Holder}, c.Messages.Events); err != nil {
 		return event.Result{}, err
 	}
@@ -148,20 +164,28 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	if last := r.Framing.StreamSeq; c.Seq != "" && last != "" && c.Seq <= last {
 		return refuse(&event.StreamSeqConflict{LastSeq: last}), nil
 	}
-	walk, refusal, err := checkMessages(tx, r, &c.Messages)
-	if refusal == nil && err == nil {
-		refusal, err = checkInterruptRefs(tx, r, c.Messages.Events, nil)
-	}
-	if refusal == nil && err == nil {
-		refusal, err = checkLateEnd(tx, r, walk)
-	}
-	if refusal == nil && err == nil {
-		refusal, err = takeInbox(tx, r, c.Messages.Events)
-	}
+	walk, refusal, err := admitMessages(tx, r, &c.Messages)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	return writeMessages(tx, writableRun(tx, r), c, p, walk)
+}
+
+// admitMessages makes the checks of an append that depend on its events. If they pass, it takes the messages that the events name from
+// the inbox. It returns the state of the grammar after the events.
+func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
+	walk, refusal, err := checkMessages(tx, r, m)
+	if refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	if refusal, err := checkInterruptRefs(tx, r, m.Events, nil); refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	if refusal, err := checkLateEnd(tx, r, walk); refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	refusal, err = takeInbox(tx, r, m.Events)
+	return walk, refusal, err
 }
 
 // mayWrite refuses a request that does not come from the run's writer. The right epoch is enough. Without an epoch, the

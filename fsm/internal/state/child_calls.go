@@ -26,6 +26,11 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 	case r.Thread != thread || r.Dispatch.OrZero().Caller == "": // somebody has chosen the same id
 		return nil, true, nil
 	}
+	return followCall(s, r)
+}
+
+// followCall goes from the child r through the runs that resume or retry it. Its results are those of [FindCall].
+func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
 	for {
 		if r.Status == event.StatusWaiting {
 			if r, ended, err = findResumingRun(s, r); r == nil || err != nil {

@@ -5,49 +5,57 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// This file finds the interrupts that an approval in a thread's queue still needs. An example with three runs of one thread:
+// A person can approve a tool call while another run of the thread is open. The approval then waits in the thread's queue:
 //
-//   - Run A has ended with an interrupt that lets a person approve the tool call "c1", a payment of 5 euros.
+//   - Run A has ended with an interrupt: may the tool call "c1", a payment of 5 euros, be executed?
 //   - Run B has started since then, and is still open.
-//   - Run C brings the approval. It is queued behind B.
+//   - Run C brings the approval, and is queued behind B.
 //
-// B's events become a part of C's history. If B wrote another call with the id "c1", a payment of 500 euros, C would execute that
-// call. Apply refuses such an event of B, but it recognizes the event only by A's stored interrupt, which names the call (Call)
-// and run C (ApprovedBy). So while C waits, A must be neither deleted nor purged, and no other approval may replace C in ApprovedBy.
+// If B now wrote another call "c1", a payment of 500 euros, C would execute that one. Apply refuses such an event, but needs A's stored
+// interrupt to recognize it. So A must not be deleted while C waits. This file finds such approvals.
 
-// WaitingApproval returns the run that has approved the interrupt i, if that run still waits behind another one (C in the example).
+// WaitingApproval returns the run that has approved an interrupt, if that run still waits behind another one (C in the example).
 // Otherwise it returns nil. Below [event.LevelConversations], it always returns nil.
-func WaitingApproval(s *State, thread event.ThreadID, i *stored.Interrupt) *stored.OpenRun {
-	// ApprovedBy and SID are stream ids, by which the state identifies runs. InThread lists a thread's open runs, the oldest first.
-	approval := s.OpenRuns.BySID[i.ApprovedBy]
-	// There is nothing to protect in three cases:
-	//   - No open run has approved the interrupt.
-	//   - The interrupt names no tool call (Call), and the approval does not name the interrupted run either (Pinned). A pinned
-	//     approval needs protection, too: B must not raise another interrupt with the same id, which C would then resume.
-	//   - The approving run is the thread's oldest open run, so there is no B before it.
-	if approval == nil || i.Call == "" && !i.Pinned || s.OpenRuns.InThread(thread)[0].SID == approval.SID {
+func WaitingApproval(s *State, thread event.ThreadID, interrupt *stored.Interrupt) *stored.OpenRun {
+	approvingRun := s.OpenRuns.BySID[interrupt.ApprovedBy]
+	if approvingRun == nil || !canBeMisapplied(interrupt) {
 		return nil
 	}
-	return approval
+	firstInQueue := s.OpenRuns.InThread(thread)[0]
+	if firstInQueue.SID == approvingRun.SID {
+		return nil
+	}
+	return approvingRun
 }
 
-// ProtectsApproval reports whether the ended run r (A in the example) must be kept, because one of its interrupts has a
-// [WaitingApproval]. interrupts reads all stored interrupts of a thread. The caller must hold the state's lock.
-func ProtectsApproval(s *State, r *stored.Run, interrupts interruptReader) (bool, error) {
-	// Only a run with the status waiting has raised interrupts. And an approval can only wait if two runs are open (B and C).
-	if r.Status != event.StatusWaiting || len(s.OpenRuns.InThread(r.Thread)) < 2 {
+// canBeMisapplied reports whether another run could make the approval of an interrupt count for something else. It could write another
+// tool call with the approved id. Or it could raise another interrupt with the same id, although the approval names the interrupted run.
+func canBeMisapplied(interrupt *stored.Interrupt) bool {
+	namesToolCall := interrupt.Call != ""
+	approvalNamesRun := interrupt.Pinned
+	return namesToolCall || approvalNamesRun
+}
+
+// ProtectsApproval reports whether an ended run (A in the example) must be kept, because one of its interrupts has a
+// [WaitingApproval]. The caller must hold the state's lock.
+func ProtectsApproval(s *State, run *stored.Run, readInterrupts interruptReader) (bool, error) {
+	hasRaisedInterrupts := run.Status == event.StatusWaiting
+	if !hasRaisedInterrupts || !hasQueue(s, run.Thread) {
 		return false, nil
 	}
-	t, err := s.FindThread(r.Thread)
+	thread, err := s.FindThread(run.Thread)
 	if err != nil {
 		return false, err
 	}
-	all, err := interrupts(&t, r.Thread)
-	for _, i := range all { // in any order
-		// AskedBy is the run that has raised the interrupt.
-		if i.AskedBy == r.SID && WaitingApproval(s, r.Thread, i) != nil {
+	interrupts, err := readInterrupts(&thread, run.Thread)
+	for _, interrupt := range interrupts { // in any order
+		isRaisedByRun := interrupt.AskedBy == run.SID
+		if isRaisedByRun && WaitingApproval(s, run.Thread, interrupt) != nil {
 			return true, nil
 		}
 	}
 	return false, err
 }
+
+// hasQueue reports whether an open run of the thread is behind another one.
+func hasQueue(s *State, thread event.ThreadID) bool { return len(s.OpenRuns.InThread(thread)) > 1 }

@@ -24,61 +24,100 @@ type AfterFailure struct {
 
 // FindAfterFailure checks the runs whose turn comes after a failed run. Apply and readers use it, so that they agree. isIdle says
 // which runs a new retry may pass, unless their heads show that they have done something. It can be nil.
-func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (after AfterFailure, err error) {
-	// A retry has the turn of the first run of its chain, so the search begins after that run.
-	first := failed
-	after.MovedOn = failed.Dispatch.Passed()
+func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (AfterFailure, error) {
+	search := laterRunSearch{failed: failed, first: failed, level: level}
+	search.MovedOn = failed.Dispatch.Passed()
 	if level >= event.LevelEndings {
-		if first, err = findFirst(s, failed); err != nil {
-			return after, err
+		var err error
+		if search.first, err = findFirst(s, failed); err != nil {
+			return search.AfterFailure, err
 		}
 	}
-	t, err := s.FindThread(failed.Thread)
-	deleted := false
-	busyUntil := first.EndedAt // a run that began before this time has waited for its turn
-	for n := first.Ordinal + 1; n < t.Next && err == nil && !after.MovedOn; n++ {
-		var r, firstOfRun *stored.Run
-		if r, err = findAt(s, failed.Thread, n); r == nil || err != nil {
-			// r is deleted. That matters only if it came after the failed run.
-			deleted = deleted || n > failed.Ordinal
-			continue
-		}
-		// A message that no host has got is not a new turn if it only waited behind the failed run. It is one if it was sent
-		// after the earlier runs had ended, unless it is a retry, is queued or was skipped.
-		isNewTurn := !IsUnclaimedMessage(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard()
-		switch firstOfRun, err = findFirst(s, r); {
-		case err != nil, r.Dispatch.OrZero().Turn == event.TurnSkipped:
-			continue
-		// An earlier retry has passed r, so r does not count.
-		case r.Dispatch.Passed():
-		case r.Retries(failed) && after.Retry == nil:
-			after.Retry = r
-		// The older rule: any other later run moves the thread on.
-		case level < event.LevelEndings:
-			after.MovedOn = true
-		// r is in the same chain of retries. It matters only if it is newer than the failed run.
-		case firstOfRun.Ordinal == first.Ordinal:
-			after.MovedOn = n > failed.Ordinal
-		// r retries an earlier turn.
-		case firstOfRun.Ordinal < first.Ordinal:
-			after.Behind = after.Behind || !r.Ended()
-		// r has done nothing, so the retry can pass it. After one passed run, it also passes idle runs that are no new turn.
-		case (isNewTurn || after.Passed != nil) && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
-			after.Passed = append(after.Passed, r.ID)
-			after.MovedOn = len(after.Passed) > event.MaxPassedRuns
-		case isNewTurn:
-			after.MovedOn = true
-		// r is a message that has only waited behind the failed run. It will run after the retry.
-		case !r.Ended() && after.Waiting == nil:
-			after.Waiting = r
-		}
-		busyUntil = max(busyUntil, r.EndedAt)
+	thread, err := s.FindThread(failed.Thread)
+	search.busyUntil = search.first.EndedAt
+	// A retry has the turn of the first run of its chain, so the search begins after that run.
+	for n := search.first.Ordinal + 1; n < thread.Next && err == nil && !search.MovedOn; n++ {
+		err = search.visit(s, n, isIdle)
 	}
+	return search.result(), err
+}
+
+// laterRunSearch has what [FindAfterFailure] has found so far.
+type laterRunSearch struct {
+	AfterFailure
+	failed     *stored.Run
+	first      *stored.Run // the first run in the chain of retries of failed
+	level      event.Level
+	busyUntil  event.Time // a run that began before this time has waited for its turn
+	hasDeleted bool       // a run after the failed one is deleted
+}
+
+// visit reads the run at position n of the thread.
+func (l *laterRunSearch) visit(s *State, n event.Ordinal, isIdle func(event.RunID) bool) error {
+	isAfterFailed := n > l.failed.Ordinal
+	r, err := findAt(s, l.failed.Thread, n)
+	if r == nil || err != nil {
+		l.hasDeleted = l.hasDeleted || isAfterFailed
+		return err
+	}
+	firstOfRun, err := findFirst(s, r)
+	if err != nil || r.Dispatch.OrZero().Turn == event.TurnSkipped {
+		return err
+	}
+	switch {
+	// An earlier retry has passed r, so r does not count.
+	case r.Dispatch.Passed():
+	case r.Retries(l.failed) && l.Retry == nil:
+		l.Retry = r
+	// The older rule: any other later run moves the thread on.
+	case l.level < event.LevelEndings:
+		l.MovedOn = true
+	// r is in the same chain of retries.
+	case firstOfRun.Ordinal == l.first.Ordinal:
+		l.MovedOn = isAfterFailed
+	// r retries an earlier turn.
+	case firstOfRun.Ordinal < l.first.Ordinal:
+		l.Behind = l.Behind || !r.Ended()
+	default:
+		l.addLaterMessage(r, isIdle)
+	}
+	l.busyUntil = max(l.busyUntil, r.EndedAt)
+	return nil
+}
+
+// addLaterMessage handles a run whose chain of retries began after that of the failed run.
+func (l *laterRunSearch) addLaterMessage(r *stored.Run, isIdle func(event.RunID) bool) {
+	isNewTurn := l.isNewTurn(r)
+	switch {
+	// r has done nothing, so the retry can pass it. After one passed run, it also passes idle runs that are no new turn.
+	case (isNewTurn || l.Passed != nil) && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
+		l.Passed = append(l.Passed, r.ID)
+		l.MovedOn = len(l.Passed) > event.MaxPassedRuns
+	case isNewTurn:
+		l.MovedOn = true
+	// r has only waited behind the failed run. It will run after the retry.
+	case !r.Ended() && l.Waiting == nil:
+		l.Waiting = r
+	}
+}
+
+// isNewTurn reports whether r begins a new turn. A message that no host has got does so only if it was sent after the earlier runs had
+// ended, and is not a retry, queued or skipped.
+func (l *laterRunSearch) isNewTurn(r *stored.Run) bool {
+	if !IsUnclaimedMessage(r) {
+		return true
+	}
+	return r.First() == "" && r.StartedAt >= l.busyUntil && !r.Dispatch.Unheard()
+}
+
+func (l *laterRunSearch) result() AfterFailure {
+	after := l.AfterFailure
 	// A deleted later run may have been a retry. A new retry would not know the steps that it has finished.
-	after.MovedOn = after.MovedOn || deleted && after.Retry == nil
-	// A retry exists, but later runs would have to be passed as well. So the thread has gone on.
-	after.MovedOn = after.MovedOn || after.Passed != nil && after.Retry != nil
-	return after, err
+	mayLackRetry := l.hasDeleted && after.Retry == nil
+	// A retry exists, but later runs would have to be passed as well.
+	hasRunsBesideRetry := after.Passed != nil && after.Retry != nil
+	after.MovedOn = after.MovedOn || mayLackRetry || hasRunsBesideRetry
+	return after
 }
 
 // mayBeIdle reports whether a run has ended without a call, an interrupt or a decision.

@@ -5,15 +5,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Views of the state for two audiences: a run as the API shows it, and runs and settings as the lessor needs them. The lessor
-// is the loop on the leader that expires leases, ends runs without a host, and assigns runs to claims.
-
-// ShowPause corrects the view of a run that seems ready, if its agent is paused. v can be nil.
-func ShowPause(s *State, v *event.Run) {
-	if v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && s.Agents.Load().Of(v.Agent).Paused {
-		v.Wait.For = event.WaitPause
-	}
-}
+// The lessor is the loop on the leader that expires leases, ends runs without a host, and assigns runs to claims. It does not read the
+// state. This file builds the views by which it learns of runs and of the settings of agents.
 
 // LeaseView returns what the lessor must know about a run.
 func LeaseView(r *stored.Run) event.LeaseView {
