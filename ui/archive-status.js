@@ -29,6 +29,18 @@ export function archive(a) {
   const policy = a.enabled
     ? localCopyPolicy(a.keepLocalMs)
     : "Nothing is written or deleted there. Archived runs stay readable.";
+  return html`<section data-archive=${state}>
+    <h2>The archive is ${state}${problemMark}</h2>
+    <p class="dim">It is at <code>${a.url}</code>. ${policy} ${manual}.</p>
+    ${notes(a)}
+    ${a.enabled || a.packs > 0 ? figures(a) : nothing}</section>`;
+}
+
+/**
+ * What an operator should know or repair.
+ * @param {Archive} a
+ */
+function notes(a) {
   const problemNote = a.problem
     ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span
       class="below">${a.problemDetail}</span></p>`
@@ -42,14 +54,10 @@ export function archive(a) {
     ? html`<p
       class=${Date.now() - a.oldestErasureAt > maxErasureMs ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>`
     : nothing;
-  return html`<section data-archive=${state}>
-    <h2>The archive is ${state}${problemMark}</h2>
-    <p class="dim">It is at <code>${a.url}</code>. ${policy} ${manual}.</p>
-    ${problemNote}
+  return html`${problemNote}
     ${a.warnings?.map((warning) => html`<p class="note">${warning}</p>`)}
     ${inheritedNote}
-    ${erasureNote}
-    ${a.enabled || a.packs > 0 ? figures(a) : nothing}</section>`;
+    ${erasureNote}`;
 }
 
 /** @param {Archive} a */
@@ -57,19 +65,12 @@ function figures(a) {
   const lag = a.enabled
     ? html`<span class=${a.backupLagMs > maxLagMs ? "warn" : ""}>${duration(a.backupLagMs)}</span>`
     : "–";
+  const damagedPacks = html`<span class="bad">${number(a.damagedPacks)}</span>`;
   return html`<dl class="figures">
       ${figure("Archived runs", number(a.archivedRuns))}
       ${figure("Runs that wait", number(a.waitingRuns))}
       ${figure("Packs", html`${number(a.packs)} <small>(${bytes(a.bytes)})</small>`)}
-      ${
-        a.damagedPacks > 0
-          ? figure(
-              "Damaged packs",
-              html`<span
-        class="bad">${number(a.damagedPacks)}</span>`,
-            )
-          : nothing
-      }
+      ${a.damagedPacks > 0 ? figure("Damaged packs", damagedPacks) : nothing}
       ${figure("Backup is behind by", lag)}
       ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>`;
 }

@@ -21,17 +21,25 @@ export const titleIn = (metadata) => (typeof metadata?.title === "string" ? stri
  * @param {string} [except] a name that is shown elsewhere
  */
 export function metadataChips(metadata, list, except) {
-  const bytes = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
-  const fields = Object.entries(metadata ?? {}).flatMap(([name, value]) => {
-    const text = typeof value === "string" ? value : JSON.stringify(value);
-    const scalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
-    return scalar && name !== except && bytes(name) <= 128 && bytes(text) <= 256 ? [[name, text]] : [];
-  });
+  const fields = shortFields(metadata ?? {}).filter(({ name }) => name !== except);
   if (fields.length === 0) return nothing;
-  const chips = fields.slice(0, maxChips).map(([name, text]) => {
+  const chips = fields.slice(0, maxChips).map(({ name, text }) => {
     const filter = new URLSearchParams([[`metadata.${name}`, text]]);
     return html`<li><a href=${isUpgraded() ? `${list}?${filter}` : nothing}>${name} <b>${text}</b></a></li>`;
   });
   return html`<ul class="metadata" aria-label="Metadata">${chips}
     ${fields.length > maxChips ? html`<li class="dim">and ${fields.length - maxChips} more</li>` : nothing}</ul>`;
+}
+
+/**
+ * Returns the fields that have a short name and a short string, number or boolean.
+ * @param {Metadata} metadata
+ */
+function shortFields(metadata) {
+  const bytes = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
+  return Object.entries(metadata).flatMap(([name, value]) => {
+    const text = typeof value === "string" ? value : JSON.stringify(value);
+    const isScalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
+    return isScalar && bytes(name) <= 128 && bytes(text) <= 256 ? [{ name, text }] : [];
+  });
 }

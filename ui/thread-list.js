@@ -7,15 +7,117 @@ import { runsWithMetadata, threadsOf } from "./search/threads-by-metadata.js";
 import { titleIn } from "./metadata-chips.js";
 import { followChanges, throttled } from "./api/change-feed.js";
 import { get, withCursor } from "./api/request.js";
-import { agentCell, titleCell, summaryCells, summaryHeads } from "./list-cells.js";
+import { agentCell, summaryCells, summaryHeads, titleCell } from "./list-cells.js";
 import { ago, number } from "./text/format.js";
 
 /** @import { Frame, Metadata, Run, Summary } from "./types.d.ts" */
 
 /**
- * @typedef {{threadId: string, agent?: string, runs: number, activeRuns: string[], lastActivity: number, summary?:
- *   Summary, metadata?: Metadata}} Row
+ * @typedef {object} Row a thread, as GET /v1/threads lists it
+ * @property {string} threadId
+ * @property {string} [agent]
+ * @property {number} runs
+ * @property {string[]} activeRuns
+ * @property {number} lastActivity
+ * @property {Summary} [summary]
+ * @property {Metadata} [metadata]
  */
+
+/** @param {Frame} frame */
+export async function open(frame) {
+  const view = new ThreadListView(frame);
+  frame.show("Threads", () => view.draw());
+  await followChanges(
+    frame,
+    throttled(() => view.load(), frame.fail),
+  );
+  await view.load();
+}
+
+class ThreadListView {
+  /** @type {Row[] | undefined} */
+  #threads;
+  /** @type {string | undefined} */
+  #nextPagePath;
+  /** @type {Run[]} the runs that match a filter by metadata */
+  #matchingRuns = [];
+  #filterVersion = 0;
+
+  /** @param {Frame} frame */
+  constructor(frame) {
+    this.frame = frame;
+    const route = { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" };
+    this.filters = new Filters(frame.query, route, () => this.#filtersChanged());
+  }
+
+  get #path() {
+    return `/v1/threads?${new URLSearchParams([...this.filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
+  }
+
+  load() {
+    return this.#readPage(this.#path, []);
+  }
+
+  #loadOlder() {
+    this.#readPage(this.#nextPagePath ?? "", this.#threads ?? []).catch(this.frame.fail);
+  }
+
+  /**
+   * @param {string} path
+   * @param {Row[]} rowsAbove
+   */
+  async #readPage(path, rowsAbove) {
+    const versionAtStart = this.#filterVersion;
+    const [page, matchingRuns] = await Promise.all([get(path), runsWithMetadata(this.filters.forRequest())]);
+    if (versionAtStart !== this.#filterVersion) return;
+    this.#matchingRuns = matchingRuns;
+    this.#threads = [...rowsAbove, ...page.threads];
+    this.#nextPagePath = withCursor(path, page.nextCursor);
+    this.frame.draw();
+  }
+
+  #filtersChanged() {
+    this.#filterVersion++;
+    this.#threads = undefined;
+    this.#nextPagePath = undefined;
+    this.frame.draw();
+    this.load().catch(this.frame.fail);
+  }
+
+  draw() {
+    const { frame, filters } = this;
+    const { query } = frame;
+    const onPrefixInput = (/** @type {InputEvent} */ e) =>
+      filters.set({ prefix: /** @type {HTMLInputElement} */ (e.target).value });
+    return html`
+    <div class="bar"><h1>Threads</h1>
+      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
+        @input=${onPrefixInput}>
+      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span
+        class="space"></span>${copyCurl(() => curl(this.#path))}</div>
+    ${filters.others()}
+    ${this.#table()}
+    ${this.#nextPagePath ? html`<button @click=${() => this.#loadOlder()}>Older threads</button>` : nothing}
+    ${this.#threads ? threadsOf(this.#matchingRuns, this.#threads) : nothing}`;
+  }
+
+  #table() {
+    const threads = this.#threads;
+    if (!threads) return html`<p class="empty">Loading…</p>`;
+    if (threads.length === 0)
+      return this.#matchingRuns.length > 0 ? nothing : html`<p class="empty">${this.#emptyText()}</p>`;
+    return html`<table class="list" aria-label="Threads">
+      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col"
+        class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th
+        scope="col">Last activity</th></tr></thead>
+      <tbody>${repeat(threads, (t) => t.threadId, threadRow)}</tbody></table>`;
+  }
+
+  #emptyText() {
+    if (this.#nextPagePath) return "None of the newest threads matches.";
+    return this.frame.query.size > 0 ? "No thread matches." : "No thread yet.";
+  }
+}
 
 /** @param {Row} t */
 const threadRow = (t) => {
@@ -32,70 +134,3 @@ const threadRow = (t) => {
         )}</td>
         <td>${ago(t.lastActivity)}</td></tr>`;
 };
-
-/** @param {Frame} frame */
-export async function open(frame) {
-  const { query } = frame;
-  /** @type {Row[] | undefined} */
-  let threads;
-  /** @type {string | undefined} the request for the next page */
-  let next;
-  /** @type {Run[]} */
-  let runs = [];
-  let filterVersion = 0;
-  const path = () =>
-    `/v1/threads?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
-  /**
-   * @param {string} requestPath
-   * @param {Row[]} before
-   */
-  const read = async (requestPath, before) => {
-    const versionAtStart = filterVersion;
-    const [page, labelled] = await Promise.all([get(requestPath), runsWithMetadata(filters.forRequest())]);
-    if (versionAtStart !== filterVersion) return; // somebody has changed the filters
-    runs = labelled;
-    threads = [...before, ...page.threads];
-    next = withCursor(requestPath, page.nextCursor);
-    frame.draw();
-  };
-  const load = () => read(path(), []);
-  const older = () => read(next ?? "", threads ?? []);
-  const filters = new Filters(query, { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" }, () => {
-    filterVersion++;
-    threads = undefined;
-    next = undefined;
-    frame.draw();
-    load().catch(frame.fail);
-  });
-
-  const emptyText = () => {
-    if (next) return "None of the newest threads matches.";
-    return query.size > 0 ? "No thread matches." : "No thread yet.";
-  };
-  const table = () => {
-    if (!threads) return html`<p class="empty">Loading…</p>`;
-    if (threads.length === 0) return runs.length > 0 ? nothing : html`<p class="empty">${emptyText()}</p>`;
-    return html`<table class="list" aria-label="Threads">
-      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col"
-        class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th
-        scope="col">Last activity</th></tr></thead>
-      <tbody>${repeat(threads, (t) => t.threadId, threadRow)}</tbody></table>`;
-  };
-
-  frame.show("Threads", () => {
-    const onPrefixInput = (/** @type {InputEvent} */ e) =>
-      filters.set({ prefix: /** @type {HTMLInputElement} */ (e.target).value });
-    return html`
-    <div class="bar"><h1>Threads</h1>
-      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
-        @input=${onPrefixInput}>
-      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span
-        class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${filters.others()}
-    ${table()}
-    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}
-    ${threads ? threadsOf(runs, threads) : nothing}`;
-  });
-  await followChanges(frame, throttled(load, frame.fail));
-  await load();
-}

@@ -2,7 +2,7 @@
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { hasJobs } from "./api/permissions.js";
-import { contentText } from "./run/tool-call.js";
+import { contentText } from "./text/message-content.js";
 import { plain } from "./text/markup.js";
 import { ago, count, counting, dateAndTime, pill } from "./text/format.js";
 

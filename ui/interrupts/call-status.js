@@ -1,16 +1,9 @@
 // What has happened to each tool call of a transcript. A call that has not run must never look as if it had.
-import { isDenial } from "./approval-payload.js";
-import { isSameCall, reviewedCalls } from "./langchain-review.js";
+import { approvalsOf } from "./call-approvals.js";
 
 /** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */
 /** @import { Branch } from "../thread-branch.js" */
-
-/** @typedef {{id: string, function: {name: string, arguments: string}, runId?: string}} MadeCall */
-/**
- * The newest interrupt about a call. If `guardsCall` is false, the tool itself may have raised the interrupt, and it
- * can continue after a denial.
- * @typedef {Interrupt & {isDenied: boolean, guardsCall: boolean}} Approval
- */
+/** @import { Approval, MadeCall } from "./call-approvals.js" */
 
 /**
  * Returns the status of each call of a branch, by its id.
@@ -95,39 +88,6 @@ export function statusOfResult({ metadata, error }) {
 function withoutApproval(approval) {
   if (approval?.status === "pending") return "approval";
   return approval?.isDenied ? "denied" : undefined;
-}
-
-/**
- * Finds the interrupt of each call. LangChain's interrupts name no ids, so they belong to the last equal calls of their
- * run.
- * @param {MadeCall[]} calls
- * @param {Interrupt[]} interrupts the oldest first
- * @returns {Map<unknown, Approval>}
- */
-function approvalsOf(calls, interrupts) {
-  /** @type {Map<unknown, Approval>} */
-  const approvals = new Map();
-  for (const entry of interrupts) {
-    const reviewed = reviewedCalls(entry);
-    const response = Object(entry.response);
-    const left = calls.filter(({ runId }) => runId === entry.runId);
-    const isDenied = entry.status === "cancelled" || isDenial(entry);
-    const guardsCall = entry.interrupt.metadata?.["runlog.expects"] === "approval";
-    // The interrupt of a subagent names the outer call, which goes on after a denial.
-    approvals.set(entry.interrupt.toolCallId, { ...entry, isDenied: isDenied && reviewed.length === 0, guardsCall });
-    for (const [i, wanted] of [...reviewed.entries()].reverse()) {
-      const named = calls.find((call) => call.id === entry.interrupt.toolCallId && isSameCall(call.function, wanted));
-      const call = named ?? left.findLast((one) => isSameCall(one.function, wanted));
-      if (!call) continue;
-      if (!named) left.splice(left.indexOf(call), 1);
-      approvals.set(call.id, {
-        ...entry,
-        isDenied: isDenied || (response.decisions?.[i] ?? response)?.type === "reject",
-        guardsCall: true,
-      });
-    }
-  }
-  return approvals;
 }
 
 /**

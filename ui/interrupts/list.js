@@ -3,11 +3,12 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { isUpgraded, needsUpgrade } from "../api/permissions.js";
 import { followChanges, throttled } from "../api/change-feed.js";
-import { getExact } from "../api/request.js";
 import { decidedList, isDecided } from "./resolved-list.js";
-import { InterruptCards, keyOf } from "./cards.js";
+import { InterruptCards } from "./cards.js";
+import { readAgain } from "./list-loader.js";
 
-/** @import { Frame, InterruptEntry } from "../types.d.ts" */
+/** @import { Frame } from "../types.d.ts" */
+/** @import { LoadedInterrupts } from "./list-loader.js" */
 
 /**
  * The statuses of the API, with their words.
@@ -18,146 +19,126 @@ const statuses = { pending: "open", expired: "expired", resolved: "resolved", ca
 /** How many interrupts are loaded at first, and with each click. */
 const pageSize = 50;
 
-/**
- * New interrupts can push visible cards out of the first page. A reload then reads this many more interrupts to find
- * those cards. This also limits the growth of the list.
- */
-const lookAhead = 500;
-
 const pollMs = 5000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  if (!isUpgraded()) {
-    frame.show(
-      "Interrupts",
-      () => html`<div class="bar"><h1>Interrupts</h1></div>
-      <p class="note">${needsUpgrade("This list")} Until then, the <a
-        href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`,
-    );
-    return;
-  }
-  const { query } = frame;
-  const status = () => query.get("status") || "pending";
-  const path = () => {
-    const filters = new URLSearchParams({ status: status() });
-    const prefix = query.get("prefix");
-    if (prefix) filters.set("prefix", prefix);
-    return `/v1/interrupts?${filters}`;
-  };
-  /** @type {Awaited<ReturnType<typeof read>> | undefined} */
-  let found;
-  /** @type {string | undefined} the run of the user's last decision */
-  let resumedRunId;
-  let limit = pageSize;
-  let requests = 0;
-  const load = async () => {
-    const request = ++requests;
-    const result = await readAgain(path(), limit, found?.entries ?? []);
-    if (request !== requests) return; // a newer request is on its way
-    found = result;
-    frame.draw();
-  };
-  const again = () => {
-    load().catch(frame.fail);
-  };
-  /**
-   * @param {string} name
-   * @param {string} value
-   */
-  const filter = (name, value) => {
-    if (value) query.set(name, value);
-    else query.delete(name);
-    history.replaceState(null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
-    found = undefined;
-    limit = pageSize;
-    frame.draw();
-    again();
-  };
-  const cards = new InterruptCards(frame, again, (runId) => {
-    resumedRunId = runId;
-  });
+  if (!isUpgraded()) return frame.show("Interrupts", upgradeNote);
+  const view = new InterruptListView(frame);
+  frame.show("Interrupts", () => view.draw());
 
-  const loadMore = () => {
-    limit = (found?.entries.length ?? 0) + pageSize;
-    again();
-  };
-  const list = () => {
-    if (!found) return html`<p class="empty">Loading…</p>`;
-    const openCards = cards.draw(found.entries.filter((entry) => !isDecided(entry)));
-    return html`${openCards}${decidedList(found.entries.filter(isDecided))}
-      ${found.entries.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
-      ${found.more ? html`<button @click=${loadMore}>More interrupts</button>` : nothing}`;
-  };
-
-  frame.show("Interrupts", () => {
-    const statusButtons = Object.entries(statuses).map(
-      ([value, words]) => html`<button aria-pressed=${String(status() === value)}
-        @click=${() => filter("status", value === "pending" ? "" : value)}>${words}</button>`,
-    );
-    const onPrefixInput = (/** @type {InputEvent} */ e) =>
-      filter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
-    const sentNote = resumedRunId
-      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a
-        href="/ui/runs/${encodeURIComponent(resumedRunId)}">See the run that has it</a>.</p>`
-      : nothing;
-    return html`<section class="inbox">
-    <div class="bar"><h1>Interrupts</h1>
-      <div class="choices" role="group" aria-label="Status">${statusButtons}</div>
-      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
-        @input=${onPrefixInput}>
-      <span class="space"></span>${copyCurl(() => curl(path()))}</div>
-    ${list()}
-    ${sentNote}</section>`;
-  });
-
-  const reload = throttled(load, frame.fail);
+  const reload = throttled(() => view.load(), frame.fail);
   await followChanges(frame, ({ change }) => {
     if (/^(created|waiting|ended|deleted|purged)$/.test(change)) reload();
   });
-  await load();
+  await view.load();
   setInterval(() => {
     if (document.hidden) return;
-    if (found?.entries.some((entry) => entry.status === "pending" && entry.interrupt.expiresAt))
-      reload(); // the change feed does not report that an interrupt has expired
+    // The change feed does not report that an interrupt has expired.
+    if (view.canExpire) reload();
     else frame.draw();
   }, pollMs);
 }
 
-/**
- * Reloads the list. Visible cards that still apply stay on top, and other interrupts follow. So no button moves when
- * a new interrupt arrives.
- * @param {string} path
- * @param {number} limit
- * @param {InterruptEntry[]} visible
- */
-async function readAgain(path, limit, visible) {
-  const cards = visible.filter((entry) => !isDecided(entry)).map(keyOf);
-  const newest = await read(path, limit);
-  const keys = new Set([...cards, ...newest.entries.map(keyOf)]);
-  const all = newest.more && keys.size > newest.entries.length ? await read(path, limit + lookAhead) : newest;
-  const byKey = new Map(all.entries.map((entry) => [keyOf(entry), entry]));
-  const entries = [...keys].flatMap((key) => byKey.get(key) ?? []);
-  return { entries, more: all.more || entries.length < byKey.size };
-}
+const upgradeNote = () => html`<div class="bar"><h1>Interrupts</h1></div>
+      <p class="note">${needsUpgrade("This list")} Until then, the <a
+        href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`;
 
-/**
- * Follows the cursors until there are enough interrupts. It returns all interrupts of a run or none, because they are
- * decided together.
- * @param {string} path
- * @param {number} limit
- */
-async function read(path, limit) {
-  /** @type {InterruptEntry[]} */
-  const entries = [];
-  let cursor = "";
-  for (;;) {
-    const cursorParameter = cursor && `&cursor=${encodeURIComponent(cursor)}`;
-    const page = await getExact(`${path}&limit=${Math.min(limit, lookAhead)}${cursorParameter}`);
-    entries.push(...page.interrupts);
-    cursor = page.nextCursor;
-    if (!cursor) return { entries, more: false };
-    const whole = entries.filter((entry) => entry.runId !== entries.at(-1)?.runId);
-    if (entries.length >= limit && whole.length > 0) return { entries: whole, more: true };
+class InterruptListView {
+  /** @type {LoadedInterrupts | undefined} */
+  #loaded;
+  /** @type {string | undefined} the run of the user's last decision */
+  #resumedRunId;
+  #limit = pageSize;
+  #newestRequest = 0;
+
+  /** @param {Frame} frame */
+  constructor(frame) {
+    this.frame = frame;
+    this.cards = new InterruptCards(
+      frame,
+      () => this.#startLoad(),
+      (runId) => {
+        this.#resumedRunId = runId;
+      },
+    );
+  }
+
+  /** Whether a listed interrupt can still expire. */
+  get canExpire() {
+    return this.#loaded?.entries.some((entry) => entry.status === "pending" && entry.interrupt.expiresAt);
+  }
+
+  get #status() {
+    return this.frame.query.get("status") || "pending";
+  }
+
+  get #path() {
+    const filters = new URLSearchParams({ status: this.#status });
+    const prefix = this.frame.query.get("prefix");
+    if (prefix) filters.set("prefix", prefix);
+    return `/v1/interrupts?${filters}`;
+  }
+
+  async load() {
+    const request = ++this.#newestRequest;
+    const loaded = await readAgain(this.#path, this.#limit, this.#loaded?.entries ?? []);
+    if (request !== this.#newestRequest) return;
+    this.#loaded = loaded;
+    this.frame.draw();
+  }
+
+  #startLoad() {
+    this.load().catch(this.frame.fail);
+  }
+
+  #loadMore() {
+    this.#limit = (this.#loaded?.entries.length ?? 0) + pageSize;
+    this.#startLoad();
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} value "" removes the filter
+   */
+  #setFilter(name, value) {
+    const { query } = this.frame;
+    if (value) query.set(name, value);
+    else query.delete(name);
+    history.replaceState(null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
+    this.#loaded = undefined;
+    this.#limit = pageSize;
+    this.frame.draw();
+    this.#startLoad();
+  }
+
+  draw() {
+    const statusButtons = Object.entries(statuses).map(
+      ([value, words]) => html`<button aria-pressed=${String(this.#status === value)}
+        @click=${() => this.#setFilter("status", value === "pending" ? "" : value)}>${words}</button>`,
+    );
+    const onPrefixInput = (/** @type {InputEvent} */ e) =>
+      this.#setFilter("prefix", /** @type {HTMLInputElement} */ (e.target).value);
+    const sentNote = this.#resumedRunId
+      ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a
+        href="/ui/runs/${encodeURIComponent(this.#resumedRunId)}">See the run that has it</a>.</p>`
+      : nothing;
+    return html`<section class="inbox">
+    <div class="bar"><h1>Interrupts</h1>
+      <div class="choices" role="group" aria-label="Status">${statusButtons}</div>
+      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${this.frame.query.get("prefix") ?? ""}
+        @input=${onPrefixInput}>
+      <span class="space"></span>${copyCurl(() => curl(this.#path))}</div>
+    ${this.#list()}
+    ${sentNote}</section>`;
+  }
+
+  #list() {
+    if (!this.#loaded) return html`<p class="empty">Loading…</p>`;
+    const { entries, more } = this.#loaded;
+    const openCards = this.cards.draw(entries.filter((entry) => !isDecided(entry)));
+    return html`${openCards}${decidedList(entries.filter(isDecided))}
+      ${entries.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[this.#status]} interrupt.</p>`}
+      ${more ? html`<button @click=${() => this.#loadMore()}>More interrupts</button>` : nothing}`;
   }
 }

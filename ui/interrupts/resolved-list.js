@@ -2,7 +2,7 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { whoIs } from "../api/permissions.js";
 import { stripControls } from "../text/markup.js";
-import { origin, interruptText } from "./cards.js";
+import { interruptText, origin } from "./entry.js";
 import { approvedIn, isDenial } from "./approval-payload.js";
 import { visibleCalls } from "./langchain-review.js";
 

@@ -3,7 +3,7 @@
 import { isUpgraded } from "../api/permissions.js";
 import { get } from "../api/request.js";
 import { isDecided } from "./resolved-list.js";
-import { keyOf } from "./cards.js";
+import { keyOf } from "./entry.js";
 
 /** @import { Interrupt, InterruptEntry, Thread } from "../types.d.ts" */
 

@@ -3,10 +3,12 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyText } from "../copy-button.js";
 import { stripControls } from "../text/markup.js";
 import { count } from "../text/format.js";
-import { headline, stepNamer, attemptCount } from "./step-data.js";
+import { headline } from "./step-failure.js";
+import { stepNamer } from "./step-names.js";
+import { attemptCount } from "./step-attempts.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
-/** @import { Cause } from "./step-data.js" */
+/** @import { Cause } from "./step-failure.js" */
 
 /**
  * @param {Cause} found

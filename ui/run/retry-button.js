@@ -3,7 +3,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { hasLevel, isUpgraded, lifetimesLevel, may } from "../api/permissions.js";
 import { LatestRequest } from "../api/latest-request.js";
 import { get, post, Problem, runPath } from "../api/request.js";
-import { withoutHashes } from "./step-data.js";
+import { withoutHashes } from "./step-names.js";
 
 /** @import { Frame, Run, Step } from "../types.d.ts" */
 

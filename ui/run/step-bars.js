@@ -1,15 +1,22 @@
 // The steps on the timeline: each step is a bar, and the steps inside it are below it.
 import { nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { count, duration, shortened } from "../text/format.js";
-import { stepNamer, spansOf, statusOf, treeOf, attemptCount } from "./step-data.js";
+import { attemptCount, spansOf } from "./step-attempts.js";
+import { statusOf, treeOf } from "./step-data.js";
+import { stepNamer } from "./step-names.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
 /** @import { Scale } from "./timeline-scale.js" */
-/** @import { Branch, Span } from "./step-data.js" */
+/** @import { Span } from "./step-attempts.js" */
+/** @import { Branch } from "./step-data.js" */
 
 /**
- * @typedef {{x: number, end: number, step: Step, spans: Span[], steps: number}} Bar it stands for one step, or for
- *   several short ones
+ * @typedef {object} Bar it stands for one step, or for several short ones
+ * @property {number} x its left edge, in pixels
+ * @property {number} end its right edge
+ * @property {Step} step
+ * @property {Span[]} spans the attempts of its first step
+ * @property {number} steps how many it stands for
  */
 
 /**
@@ -38,27 +45,47 @@ export function arrangeSteps(steps, scale, until) {
     const stop = scale.x(spans[spans.length - 1].to);
     const x = Math.min(scale.width - 3, start);
     const end = Math.max(x + 3, stop);
-    for (let n = top; n < maxRows; n++) {
-      rows[n] ??= [];
-      const row = rows[n];
-      const last = row.at(-1);
-      const lastIsShort = last && (last.steps > 1 || last.end - last.x < minBarWidth);
-      if (lastIsShort && end - x < minBarWidth && x >= last.x && x - last.end < 2) {
-        last.end = Math.max(last.end, end);
-        last.steps++;
-        // A joined bar shows the status of a step that has not finished.
-        if (step.status !== "finished") last.step = step;
-      } else if (last && last.end > x + 3) {
-        continue; // this row is occupied
-      } else {
-        row.push({ x, end, step, spans, steps: 1 });
-      }
-      for (const child of children) addBar(child, n + 1);
-      return;
-    }
+    const rowIndex = insertBar(rows, top, { x, end, step, spans, steps: 1 });
+    if (rowIndex === undefined) return;
+    for (const child of children) addBar(child, rowIndex + 1);
   };
   for (const root of treeOf(steps)) addBar(root, 0);
   return rows;
+}
+
+/**
+ * Adds a bar to the first row that has room for it, and returns the index of that row. undefined: all are occupied.
+ * @param {Bar[][]} rows
+ * @param {number} top the first row to try
+ * @param {Bar} bar
+ */
+function insertBar(rows, top, bar) {
+  for (let n = top; n < maxRows; n++) {
+    rows[n] ??= [];
+    const last = rows[n].at(-1);
+    if (last && canJoin(last, bar)) {
+      last.end = Math.max(last.end, bar.end);
+      last.steps++;
+      // A joined bar shows the status of a step that has not finished.
+      if (bar.step.status !== "finished") last.step = bar.step;
+      return n;
+    }
+    const isOccupied = last && last.end > bar.x + 3;
+    if (isOccupied) continue;
+    rows[n].push(bar);
+    return n;
+  }
+  return undefined;
+}
+
+/**
+ * Reports whether two bars are short, and touch each other.
+ * @param {Bar} last
+ * @param {Bar} next
+ */
+function canJoin(last, next) {
+  const lastIsShort = last.steps > 1 || last.end - last.x < minBarWidth;
+  return lastIsShort && next.end - next.x < minBarWidth && next.x >= last.x && next.x - last.end < 2;
 }
 
 /**

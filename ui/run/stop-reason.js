@@ -19,8 +19,15 @@ const closedBy = new Map([
 export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, callerStatus }) {
   if (status === "waiting") return closedBy.get(stoppedBy ?? "");
   if (!ended) return stoppedBy === "timeout" ? "Has timed out. Its host is asked to stop." : undefined;
-  if (!skipped || !deferOn || !callerStatus)
-    return status === "cancelled" && stoppedBy === "caller" ? "Was cancelled with a run above it." : undefined;
+  if (skipped && deferOn && callerStatus) return whyDeferredRunWasSkipped(deferOn, callerStatus);
+  return status === "cancelled" && stoppedBy === "caller" ? "Was cancelled with a run above it." : undefined;
+}
+
+/**
+ * @param {string[]} deferOn the endings of the caller for which the run was deferred
+ * @param {string} callerStatus
+ */
+function whyDeferredRunWasSkipped(deferOn, callerStatus) {
   return deferOn.includes(callerStatus)
     ? "Was withdrawn before a host got it."
     : `Was not needed, because its caller has ended as ${callerStatus}.`;

@@ -1,40 +1,11 @@
 // The outline of a run is the data behind its timeline: the epochs, the bursts of events, and the time of each message.
 // The node computes it once, and this file extends it with live events.
+import { takenIn, waitIn, withdraws } from "./event-kinds.js";
 
-/** @import { Event, Message, OutlineResponse, Record, Run, MessageTiming } from "../types.d.ts" */
+/** @import { MessageTiming, OutlineResponse, Record, Run } from "../types.d.ts" */
 
 /** Events that arrive at most this many ms after another one belong to the same burst. */
 const burstMs = 20;
-
-/**
- * Whether an event withdraws its message or tool call.
- * @param {Event} e
- */
-export const withdraws = (e) =>
-  /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
-
-/**
- * Whether an event is a step record. The node does not show its content.
- * @param {Event} e
- */
-export const isStepRecord = (e) => e.type === "RAW" && e.source === "runlog.record";
-
-/**
- * What a host has let its run wait for, if an event says so.
- * @param {Event} e
- */
-export const waitIn = (e) =>
-  e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
-
-/**
- * The user's messages that an event brings from an inbox.
- * @param {Event} e
- * @returns {Message[]}
- */
-const takenIn = (e) =>
-  e.type === "CUSTOM" && e.name === "runlog.taken" && Array.isArray(e.value?.messages)
-    ? e.value.messages.filter((m) => m?.role === "user")
-    : [];
 
 export class Outline {
   /** @type {Map<string, MessageTiming[]>} by id. An id can begin another message after its message was withdrawn. */
@@ -57,28 +28,44 @@ export class Outline {
    * Adds the next event.
    * @param {Record} record
    */
-  add({ offset, epoch, time, event }) {
-    if (offset !== this.tail) return;
+  add(record) {
+    if (record.offset !== this.tail) return;
     this.tail++;
-    const last = this.activity.at(-1);
-    time = Math.max(time, last?.lastAt ?? 0); // the clocks of two leaders can differ
-    if (last && time - last.startedAt <= burstMs) last.lastAt = time;
+    // The clocks of two leaders can differ, and time must not go back.
+    const ordered = { ...record, time: Math.max(record.time, this.to) };
+    this.#addToActivity(ordered);
+    this.#addToEpochs(ordered);
+    this.#addToMessages(ordered);
+  }
+
+  /** @param {Record} record */
+  #addToActivity({ offset, time }) {
+    const burst = this.activity.at(-1);
+    if (burst && time - burst.startedAt <= burstMs) burst.lastAt = time;
     else this.activity.push({ startedOffset: offset, startedAt: time, lastAt: time });
+  }
+
+  /** @param {Record} record */
+  #addToEpochs({ offset, epoch, time, event }) {
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
-    if (waitIn(event))
-      Object.assign(this.epochs[this.epochs.length - 1], { waitsFor: waitIn(event), waitOffset: offset, waitAt: time });
+    const waitsFor = waitIn(event);
+    if (waitsFor) Object.assign(this.epochs[this.epochs.length - 1], { waitsFor, waitOffset: offset, waitAt: time });
+  }
+
+  /** @param {Record} record */
+  #addToMessages({ offset, time, event }) {
+    const timing = { startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time };
     for (const { id, role } of takenIn(event)) {
-      if (!this.#byId.has(id))
-        this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
+      if (!this.#byId.has(id)) this.#begin({ messageId: id, role, ...timing });
     }
-    const id = event.messageId;
-    if (!id) return;
-    const message = this.#byId.get(id)?.at(-1);
-    if (message && !message.withdrawn)
+    const { messageId } = event;
+    if (!messageId) return;
+    const message = this.#byId.get(messageId)?.at(-1);
+    if (message && !message.withdrawn) {
       Object.assign(message, { lastOffset: offset, lastAt: time, withdrawn: withdraws(event) });
-    else if (/^(TEXT|REASONING)_MESSAGE_(START|CHUNK)$/.test(event.type)) {
+    } else if (/^(TEXT|REASONING)_MESSAGE_(START|CHUNK)$/.test(event.type)) {
       const role = event.type.startsWith("R") ? "reasoning" : (event.role ?? "assistant");
-      this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
+      this.#begin({ messageId, role, ...timing });
     }
   }
 

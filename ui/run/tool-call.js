@@ -1,9 +1,10 @@
 // A tool call: its name, its arguments, how long it took, and its result.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { statusOfResult } from "../interrupts/call-status.js";
-import { stripControls, output } from "../text/markup.js";
-import { bytes, counting, duration } from "../text/format.js";
+import { output, stripControls } from "../text/markup.js";
+import { counting, duration } from "../text/format.js";
 import { importOf } from "./imported-times.js";
+import { contentText } from "../text/message-content.js";
 
 /** @import { Call, CallStatus, Message, Run } from "../types.d.ts" */
 
@@ -30,30 +31,6 @@ export function took(call, run, now) {
   if (importOf(run)) return call.recordedMs;
   return call.resultAt || isRunning(call, run) ? Math.max(0, (call.resultAt ?? now) - call.startedAt) : undefined;
 }
-
-/**
- * The content of a message as text.
- * @param {Message["content"]} content
- */
-export function contentText(content) {
-  if (content === undefined || content === null) return "";
-  if (typeof content === "string") return content;
-  if (!Array.isArray(content)) return JSON.stringify(content, withoutData);
-  return content
-    .map((part) => part.text ?? `[${[part.type ?? "part", part.mimeType, part.filename].filter(Boolean).join(" ")}]`)
-    .join("\n");
-}
-
-/**
- * A replacer for JSON.stringify that hides data URLs. The activity message of a generated file has all its bytes in
- * one.
- * @param {string} name
- * @param {unknown} value
- */
-const withoutData = (name, value) =>
-  name === "url" && typeof value === "string" && value.startsWith("data:")
-    ? `[${bytes(Math.round((value.length * 3) / 4))} of data]`
-    : value;
 
 /**
  * The beginning of a text, in one line.
@@ -100,13 +77,9 @@ export function toolCall(call, historyEntry, result, run, now, decided) {
   const isActive = isRunning(historyEntry, run);
   const ms = historyEntry && took(historyEntry, run, now);
   const text = result ? contentText(result.content) : "";
-  const ofResult = result && statusOfResult(result);
-  const stored = historyEntry ? outcome(historyEntry) : (decided ?? ofResult ?? "unfinished");
-  const status = decided ?? (ofResult === "denied" ? ofResult : stored);
-  const timing = isActive
-    ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
-    : html`${ms === undefined ? "" : duration(ms)}${label(status)}`;
-  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored}
+  const { labelStatus, markupStatus } = statusesOf(historyEntry, result, decided);
+  const timing = isActive ? runningLabel(ms) : html`${ms === undefined ? "" : duration(ms)}${label(labelStatus)}`;
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${markupStatus}
     ?open=${isActive}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
       <span class="took">${timing}</span>
@@ -114,3 +87,20 @@ export function toolCall(call, historyEntry, result, run, now, decided) {
     ${args ? output(args) : nothing}
     ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;
 }
+
+/**
+ * Returns the status for the label of a call, and the one for `data-status`. In the label, the interrupts take
+ * precedence over the history. In the attribute, only a denial does.
+ * @param {Call | undefined} historyEntry
+ * @param {Message | undefined} result
+ * @param {CallStatus | undefined} decided
+ */
+function statusesOf(historyEntry, result, decided) {
+  const ofResult = result && statusOfResult(result);
+  const stored = historyEntry ? outcome(historyEntry) : (decided ?? ofResult ?? "unfinished");
+  const labelStatus = decided ?? (ofResult === "denied" ? ofResult : stored);
+  return { labelStatus, markupStatus: labelStatus === "denied" ? labelStatus : stored };
+}
+
+/** @param {number | undefined} ms how long the call has been running, if that is known */
+const runningLabel = (ms) => html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`;

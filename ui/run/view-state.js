@@ -1,34 +1,30 @@
 // The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
 // navigation. view-markup.js has the markup.
-import { get, getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
+import { get, getExact, Problem, runPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { InterruptCards } from "../interrupts/cards.js";
 import { AutoScroll } from "../auto-scroll.js";
-import { lastField } from "../text/json.js";
 import { count } from "../text/format.js";
 import { EventList } from "./event-list.js";
-import { childrenOf, tokensWithChildren } from "./related-runs.js";
-import { messagesNeededFor, reveal } from "./search-hit.js";
+import { reveal } from "./search-hit.js";
 import { recordedMoment, recordedOutline, recordedTimes } from "./imported-times.js";
-import { inputOf } from "./input-and-result.js";
 import { listenForShortcuts } from "./keyboard-shortcuts.js";
 import { LiveState } from "./live-state.js";
 import { momentAt } from "./at-offset.js";
 import { Outline } from "./timeline-data.js";
 import { runPage } from "./view-markup.js";
 import { RetryButton } from "./retry-button.js";
-import { earlierCalls, noSteps, stepsOf } from "./step-data.js";
+import { noSteps, stepsOf } from "./step-data.js";
+import { earlierCalls } from "./step-names.js";
 import { StepTree } from "./step-tree.js";
+import { interceptMomentLinks, readAddress, writeAddress } from "./view-address.js";
+import { allMessages, initialMessages, momentWith } from "./first-moment.js";
+import { logOnly, OnDemandData } from "./on-demand-data.js";
 
-/** @import { Frame, Interrupt, Run, StepsResponse } from "../types.d.ts" */
+/** @import { Frame, Run, StepsResponse } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
 
-/** How many messages the web UI has at first, and how many each click adds. */
-const initialMessages = 40;
 const messagesPerClick = 200;
-const allMessages = 1_000_000;
-
-const interruptPollMs = 5000;
 const runPollMs = 3000;
 
 /** From this width on, the transcript stands beside the other views and scrolls by itself. */
@@ -38,7 +34,7 @@ const wide = matchMedia("(min-width: 901px)");
 export async function open(frame) {
   const { id } = frame;
   const run = /** @type {Run} */ (await getExact(runPath(id)));
-  const at = offsetOf(frame.query);
+  const { at } = readAddress(frame.query);
   if (at !== null && at > run.tail)
     throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
   const [moment, steps] = await Promise.all([
@@ -47,51 +43,6 @@ export async function open(frame) {
   ]);
   const view = new RunView(frame, run, moment, at, steps);
   await view.follow(at === null ? moment : undefined);
-}
-
-/**
- * Returns a moment with the newest messages, and older ones back to a wanted one.
- * @param {string} id
- * @param {number} offset
- * @param {string | null} wanted
- */
-async function momentWith(id, offset, wanted) {
-  for (let maxMessages = initialMessages; ; maxMessages = Math.min(allMessages, 8 * maxMessages)) {
-    const moment = await momentAt(id, offset, maxMessages);
-    const needed = wanted === null ? 0 : messagesNeededFor(moment, wanted);
-    if (needed === undefined && maxMessages < allMessages) continue;
-    // Some earlier messages stay, for the context.
-    const surplus = moment.messages.length - (needed ?? 0) - initialMessages;
-    moment.omitted += moment.messages.splice(0, surplus).length;
-    return moment;
-  }
-}
-
-/**
- * Loads the interrupts of a run from its thread.
- * @param {Run} run
- * @returns {Promise<Interrupt[]>}
- */
-async function interruptsOf({ runId, threadId }) {
-  try {
-    const thread = await getExact(`${threadPath(threadId)}?messages=false&limit=1`);
-    return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === runId);
-  } catch (e) {
-    if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
-    throw e;
-  }
-}
-
-/**
- * Handles the failure of a request that the view can do without.
- * @param {unknown} error
- */
-const logOnly = (error) => console.info(error);
-
-/** @param {URLSearchParams} query */
-function offsetOf(query) {
-  const at = query.get("at");
-  return at !== null && /^\d+$/.test(at) ? Number(at) : null;
 }
 
 export class RunView {
@@ -107,9 +58,9 @@ export class RunView {
   find = "";
   #maxMessages;
   /** The id of the message that the next drawing scrolls to. */
-  #hit;
+  #linkedMessageId;
   /** Whether the next drawing scrolls to the open step. */
-  #toStep;
+  #scrollsToStep;
   #steps;
   #earlierCalls;
 
@@ -128,7 +79,7 @@ export class RunView {
     this.tab = frame.query.get("tab") ?? "";
     /** The name of the step that is open. */
     this.step = frame.query.get("step");
-    this.#toStep = this.step !== null;
+    this.#scrollsToStep = this.step !== null;
     // A failure is only logged, because a temporary one is retried.
     this.#steps = new LatestRequest(
       paced(() => stepsOf(run)),
@@ -140,59 +91,25 @@ export class RunView {
     this.#earlierCalls = new LatestRequest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
     this.tree = new StepTree(frame.draw);
     this.retry = new RetryButton(frame, run);
-    this.cards = new InterruptCards(frame, () => this.interrupts.reload());
+    this.cards = new InterruptCards(frame, () => this.data.interrupts.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
-    this.#hit = frame.query.get("message");
+    this.#linkedMessageId = frame.query.get("message");
     this.past = new LatestRequest(
-      (/** @type {string} */ key) => momentAt(this.id, ...split(key)),
+      (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)),
       frame.draw,
       frame.fail,
     );
     this.past.value = moment;
     // The present moment still grows, so it must not be cached as a past moment.
     if (at !== null) this.past.key = `${moment.offset} ${this.#maxMessages}`;
-    const path = runPath(this.id);
-    this.state = new LatestRequest(
-      async (/** @type {number} */ offset) => lastField(await getText(`${path}/state?at=${offset}`), "state"),
-      frame.draw,
-      frame.fail,
-    );
-    this.record = new LatestRequest(
-      (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
-      frame.draw,
-      frame.fail,
-    );
-    this.interrupts = new LatestRequest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
-    setInterval(() => {
-      if (document.hidden) return;
-      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.reload();
-    }, interruptPollMs);
-    this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
-    // This can fail for a retry, whose first run may have been deleted.
-    this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
-    // This fails on an older node, which does not have the route.
-    this.familyTokens = new LatestRequest(
-      paced(() => tokensWithChildren(this.id)),
-      frame.draw,
-      logOnly,
-    );
+    this.data = new OnDemandData(frame, run);
     this.events = new EventList(frame, this.id);
     this.scroll = new AutoScroll(
       () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
       frame.draw,
     );
     this.scroll.atEnd = wide.matches;
-    wide.addEventListener("change", frame.draw);
-    addEventListener("resize", frame.draw);
-    addEventListener("popstate", () => this.#readAddress());
-    document.addEventListener("click", (e) => this.#clicked(e));
-    listenForShortcuts({
-      offset: () => this.offset,
-      tail: () => this.tail,
-      go: (to) => this.go(to),
-      open: (tab) => this.open(tab),
-      beyondDeltas: (step) => this.#beyondDeltas(step),
-    });
+    this.#listen();
     frame.show(
       this.id,
       () => runPage(this),
@@ -200,16 +117,34 @@ export class RunView {
     );
   }
 
+  #listen() {
+    wide.addEventListener("change", this.frame.draw);
+    addEventListener("resize", this.frame.draw);
+    addEventListener("popstate", () => {
+      Object.assign(this, readAddress(new URLSearchParams(location.search)));
+      this.frame.draw();
+    });
+    interceptMomentLinks((offset) => this.go(offset, true));
+    listenForShortcuts({
+      offset: () => this.offset,
+      tail: () => this.tail,
+      go: (to) => this.go(to),
+      open: (tab) => this.open(tab),
+      beyondDeltas: (step) => this.#beyondDeltas(step),
+    });
+  }
+
   #drawn() {
     this.scroll.drawn();
-    if (this.#toStep && this.live) {
+    if (this.#scrollsToStep && this.live) {
       document.querySelector(".steps li:has(.details)")?.scrollIntoView({ block: "nearest" });
-      this.#toStep = false;
+      this.#scrollsToStep = false;
     }
-    if (this.#hit === null || !this.live) return; // the timeline and the notes between messages still move the text
-    if (reveal(this.#hit, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
+    // The timeline and the notes between messages still move the text.
+    if (this.#linkedMessageId === null || !this.live) return;
+    if (reveal(this.#linkedMessageId, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
     else this.frame.notice("This run no longer shows the message that the link names.");
-    this.#hit = null;
+    this.#linkedMessageId = null;
   }
 
   get tail() {
@@ -223,8 +158,8 @@ export class RunView {
 
   /** @returns {Moment} the shown moment */
   get moment() {
-    if (this.at === null && this.live) return this.#timed(this.live.moment);
-    return this.#timed(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#maxMessages}`)));
+    if (this.at === null && this.live) return this.#withImportedTimes(this.live.moment);
+    return this.#withImportedTimes(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#maxMessages}`)));
   }
 
   /** The steps of the whole run. */
@@ -248,12 +183,12 @@ export class RunView {
 
   /** The tool calls of the whole run. */
   get tools() {
-    if (this.live) return this.#timed(this.live.moment).tools;
+    if (this.live) return this.#withImportedTimes(this.live.moment).tools;
     return this.at === null ? this.moment.tools : [];
   }
 
   /** @param {Moment} moment */
-  #timed(moment) {
+  #withImportedTimes(moment) {
     if (this.times && !this.#recorded.has(moment)) this.#recorded.set(moment, recordedMoment(moment, this.times));
     return this.#recorded.get(moment) ?? moment;
   }
@@ -307,8 +242,8 @@ export class RunView {
     const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
     Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
     live.outline.name(run);
-    this.children.reload();
-    this.familyTokens.reload();
+    this.data.children.reload();
+    this.data.familyTokens.reload();
     this.frame.draw();
   }
 
@@ -320,14 +255,14 @@ export class RunView {
   go(offset, link) {
     this.at = offset === null || offset >= this.tail ? null : Math.max(0, offset);
     this.scroll.atEnd = wide.matches;
-    this.#writeAddress(link);
+    writeAddress(this, link);
     this.frame.draw();
   }
 
   /** @param {1 | -1} step */
   async #beyondDeltas(step) {
     try {
-      this.go(await this.events.beyondDeltas(this.offset, step, this.tail));
+      this.go(await this.events.pages.beyondDeltas(this.offset, step, this.tail));
     } catch (e) {
       this.frame.fail(e);
     }
@@ -336,7 +271,7 @@ export class RunView {
   /** @param {string} tab */
   open(tab) {
     this.tab = tab;
-    this.#writeAddress();
+    writeAddress(this);
     this.frame.draw();
   }
 
@@ -346,7 +281,7 @@ export class RunView {
    */
   openStep(name) {
     this.step = name;
-    this.#toStep = true;
+    this.#scrollsToStep = true;
     this.open("steps");
   }
 
@@ -379,42 +314,10 @@ export class RunView {
     this.live.maxMessages = maxMessages;
     await this.live.refresh();
   }
-
-  #writeAddress(link = false) {
-    const query = new URLSearchParams(location.search);
-    if (this.at === null) query.delete("at");
-    else query.set("at", String(this.at));
-    if (this.tab) query.set("tab", this.tab);
-    else query.delete("tab");
-    if (this.step === null) query.delete("step");
-    else query.set("step", this.step);
-    const url = location.pathname + (query.size > 0 ? `?${query}` : "");
-    if (link) history.pushState(null, "", url);
-    else history.replaceState(null, "", url);
-  }
-
-  #readAddress() {
-    const query = new URLSearchParams(location.search);
-    this.tab = query.get("tab") ?? "";
-    this.step = query.get("step");
-    this.at = offsetOf(query);
-    this.frame.draw();
-  }
-
-  /**
-   * Handles a link to another moment of this run without a reload.
-   * @param {MouseEvent} e
-   */
-  #clicked(e) {
-    const link = /** @type {Element} */ (e.target).closest?.('a[href^="?at="]');
-    if (!link || e.ctrlKey || e.metaKey || e.shiftKey || e.button !== 0) return;
-    e.preventDefault();
-    this.go(Number(new URLSearchParams(link.getAttribute("href") ?? "").get("at")), true);
-  }
 }
 
 /**
  * @param {string} key an offset and a number of messages
  * @returns {[number, number]}
  */
-const split = (key) => /** @type {[number, number]} */ (key.split(" ").map(Number));
+const parseMomentKey = (key) => /** @type {[number, number]} */ (key.split(" ").map(Number));

@@ -84,3 +84,11 @@ export class Durations {
         r="4.5"/></svg>`;
   }
 }
+
+/**
+ * The value that fills a whole bar: the highest one of a list, and at least 1.
+ * @template T
+ * @param {T[]} list
+ * @param {(item: T) => number} value
+ */
+export const highest = (list, value) => list.reduce((most, item) => Math.max(most, value(item)), 1);

@@ -3,6 +3,9 @@
 /** A string, a punctuation mark, or another value. The last string can be incomplete if the text was cut. */
 const token = /"[^"\\]*(?:\\[^][^"\\]*)*(?:"|$)|[[\]{},:]|[^\s[\]{},:"]+/g;
 
+const isOpening = (/** @type {string} */ text) => text === "{" || text === "[";
+const isClosing = (/** @type {string} */ text) => text === "}" || text === "]";
+
 /**
  * Returns JSON with line breaks and indentation. Each value keeps its text.
  * @param {string} json
@@ -10,19 +13,18 @@ const token = /"[^"\\]*(?:\\[^][^"\\]*)*(?:"|$)|[[\]{},:]|[^\s[\]{},:"]+/g;
 export function indent(json) {
   let out = "";
   let depth = 0;
-  let last = "";
-  const line = () => "\n" + "  ".repeat(depth);
-  for (const [t] of json.matchAll(token)) {
-    const opens = last === "{" || last === "[";
-    if (t === "}" || t === "]") {
+  let previous = "";
+  const newLine = () => "\n" + "  ".repeat(depth);
+  for (const [text] of json.matchAll(token)) {
+    if (isClosing(text)) {
       depth--;
-      out += opens ? t : line() + t;
+      out += isOpening(previous) ? text : newLine() + text;
     } else {
-      if (opens || last === ",") out += line();
-      out += t === ":" ? ": " : t;
-      if (t === "{" || t === "[") depth++;
+      if (isOpening(previous) || previous === ",") out += newLine();
+      out += text === ":" ? ": " : text;
+      if (isOpening(text)) depth++;
     }
-    last = t;
+    previous = text;
   }
   return out;
 }
@@ -49,11 +51,11 @@ export function valuesIn(json) {
   const values = [];
   let depth = 0;
   let start = 0;
-  for (const { 0: t, index } of json.matchAll(token)) {
-    if (t === "}" || t === "]") depth--;
+  for (const { 0: text, index } of json.matchAll(token)) {
+    if (isClosing(text)) depth--;
     else if (depth === 1) start = index;
-    if (t === "{" || t === "[") depth++;
-    else if (depth === 1 && t !== "," && t !== ":") values.push(json.slice(start, index + t.length));
+    if (isOpening(text)) depth++;
+    else if (depth === 1 && text !== "," && text !== ":") values.push(json.slice(start, index + text.length));
   }
   return values;
 }

@@ -1,0 +1,112 @@
+// The actions that a user can apply to all runs of a filter: cancel and retry. Each says which runs it changes, in
+// which order, and with which request.
+import { Problem, runPath, send } from "../api/request.js";
+
+/** @import { Run } from "../types.d.ts" */
+
+/**
+ * @typedef {Pick<Run, "runId" | "pendingInterrupts" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">}
+ *   ListedRun
+ */
+
+/**
+ * @typedef {object} Action
+ * @property {string} verb
+ * @property {string} done the word for a run that it has changed
+ * @property {string} needless the words for a run that did not need it
+ * @property {string} effect
+ * @property {boolean} [leavesInterrupts] unless the user includes them
+ * @property {string[]} statuses of the runs that it can change
+ * @property {(runs: ListedRun[], query: URLSearchParams) => ListedRun[][]} rounds
+ *   selects the runs to change, and groups them into rounds. A round ends before the next begins
+ * @property {(runId: string, withInterrupts: boolean) => Promise<boolean>} send
+ *   reports whether it has changed the run. It is safe to retry
+ */
+
+/** @type {Action[]} */
+export const actions = [
+  {
+    verb: "Cancel",
+    done: "cancelled",
+    needless: "had ended",
+    statuses: ["running"],
+    leavesInterrupts: true,
+    effect:
+      "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
+    rounds: cancelRounds,
+    send: cancelRun,
+  },
+  {
+    verb: "Retry",
+    done: "retried",
+    needless: "retried before",
+    statuses: ["failed", "lost"],
+    effect:
+      "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller.",
+    rounds: retryRounds,
+    send: async (runId) => (await request(runId, "retry", {})) === 201,
+  },
+];
+
+/**
+ * The statuses of an action that a filter lets through. Only an open run waits.
+ * @param {Action} action
+ * @param {URLSearchParams} query
+ */
+export const statusesOf = (action, query) =>
+  action.statuses.filter((s) => (query.get("status") ?? s) === s && (s === "running" || !query.has("wait")));
+
+/**
+ * The end of one run must not start work in another. It could free a thread or a concurrency slot, or fail the call of
+ * its caller. So runs that wait are cancelled first, and children after their callers.
+ * @param {ListedRun[]} runs
+ */
+function cancelRounds(runs) {
+  const chosen = runs.filter((run) => !run.deferOn);
+  const ids = new Set(chosen.map((run) => run.runId));
+  const roundOf = (/** @type {ListedRun} */ run) => {
+    if (ids.has(run.callerRunId ?? "")) return "child";
+    if (!run.wait) return "working";
+    return run.wait.for === "thread" ? "queued" : "waiting";
+  };
+  return ["queued", "waiting", "working", "child"].map((round) => chosen.filter((run) => roundOf(run) === round));
+}
+
+/** @type {Action["send"]} */
+function cancelRun(runId, withInterrupts) {
+  const body = { reason: "cancelled on the web page", questions: withInterrupts || undefined };
+  return request(runId, "cancel", body).then(
+    () => true,
+    (e) => {
+      if (e instanceof Problem && ["run_ended", "run_deleted", "run_not_found"].includes(e.code ?? "")) return false;
+      throw e;
+    },
+  );
+}
+
+/**
+ * Retries need only one round, the oldest run first.
+ * @param {ListedRun[]} runs
+ * @param {URLSearchParams} query
+ */
+function retryRounds(runs, query) {
+  const retriedIds = new Set(runs.map((run) => run.retryOf));
+  const chosen = runs.filter((run) => !retriedIds.has(run.runId) && (!run.callerRunId || query.has("callerRunId")));
+  return [chosen.sort((a, b) => a.startedAt - b.startedAt)];
+}
+
+/**
+ * Posts to a route of a run, and returns the status of the response.
+ * @param {string} runId
+ * @param {string} what
+ * @param {object} body
+ */
+async function request(runId, what, body) {
+  const response = await send(`${runPath(runId)}/${what}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+  });
+  await response.text();
+  return response.status;
+}

@@ -1,0 +1,164 @@
+// Applies a bulk action to the runs of a filter: it lists the runs, waits for the confirmation, and sends a request for
+// each. The dialog shows its public fields.
+import { get, isArchiveError, isTemporary, withCursor } from "../api/request.js";
+import { statusesOf } from "./actions.js";
+
+/** @import { Run } from "../types.d.ts" */
+/** @import { Action, ListedRun } from "./actions.js" */
+/** @import { Problem } from "../api/request.js" */
+
+/** A browser has six connections to a node, and the list needs two. */
+const concurrency = 4;
+
+const retryMs = 1000;
+
+/**
+ * One action for the runs that a filter selects now. Runs that come later do not change, because nobody has confirmed
+ * them.
+ */
+export class Batch {
+  /** @type {"counting" | "asking" | "working" | "over"} */
+  phase = "counting";
+  total = 0;
+  done = 0;
+  needless = 0;
+  /** @type {{runId: string, why: string}[]} */
+  refused = [];
+  /** Whether the last request got no response. */
+  stalled = false;
+  stopped = false;
+  /**
+   * How many interrupts of the filter the action leaves open, if that is known.
+   * @type {number | undefined}
+   */
+  openInterrupts = 0;
+  withInterrupts = false;
+  /** @type {ListedRun[]} */
+  #runs = [];
+  /**
+   * The interrupted runs that have raised those interrupts.
+   * @type {ListedRun[]}
+   */
+  #interruptedRuns = [];
+  /** @type {ListedRun[][]} */
+  #rounds = [];
+
+  /**
+   * @param {Action} action
+   * @param {URLSearchParams} query
+   * @param {() => void} changed
+   */
+  constructor(action, query, changed) {
+    this.action = action;
+    this.query = query;
+    this.changed = changed;
+  }
+
+  async select() {
+    for (const status of statusesOf(this.action, this.query)) {
+      for await (const page of this.#pages(status)) {
+        this.#runs.push(...page);
+        this.total = this.#runs.length;
+        this.changed();
+      }
+    }
+    await this.#countInterrupts();
+    this.phase = "asking";
+    this.includeInterrupts(false);
+  }
+
+  /** @param {boolean} included */
+  includeInterrupts(included) {
+    this.withInterrupts = included;
+    this.#rounds = this.action.rounds(included ? [...this.#interruptedRuns, ...this.#runs] : this.#runs, this.query);
+    this.total = this.#rounds.flat().length;
+    this.changed();
+  }
+
+  /**
+   * @param {string} status
+   * @returns {AsyncGenerator<ListedRun[]>}
+   */
+  async *#pages(status) {
+    const query = new URLSearchParams({
+      ...Object.fromEntries(this.query),
+      status,
+      limit: "1000",
+      consistency: "linearizable",
+    });
+    /** @type {string | undefined} */
+    let path = `/v1/runs?${query}`;
+    while (path && !this.stopped) {
+      /** @type {{runs: Run[], nextCursor?: string}} */
+      const page = await get(path);
+      yield page.runs.map(({ runId, startedAt, wait, callerRunId, deferOn, retryOf, pendingInterrupts }) => ({
+        runId,
+        startedAt,
+        wait,
+        callerRunId,
+        deferOn,
+        retryOf,
+        pendingInterrupts,
+      }));
+      path = withCursor(path, page.nextCursor);
+    }
+  }
+
+  /** Counts open interrupts. Children of the selected runs do not count, because cancelling a caller closes theirs. */
+  async #countInterrupts() {
+    if (!this.action.leavesInterrupts || this.query.has("wait")) return;
+    const interruptedRuns = [];
+    const selected = new Set(this.#runs.map((r) => r.runId));
+    try {
+      for await (const page of this.#pages("waiting"))
+        interruptedRuns.push(
+          ...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")),
+        );
+      this.openInterrupts = this.stopped
+        ? undefined
+        : interruptedRuns.reduce((sum, r) => sum + (r.pendingInterrupts ?? 0), 0);
+    } catch {
+      this.openInterrupts = undefined; // the user can still cancel the open runs
+    }
+    this.#interruptedRuns = interruptedRuns;
+  }
+
+  async work() {
+    if (this.phase !== "asking") return; // a double click
+    this.phase = "working";
+    this.changed();
+    for (const round of this.#rounds) {
+      // The workers share one iterator, so each run is changed once.
+      const remaining = round.values();
+      await Promise.all(
+        Array.from({ length: concurrency }, async () => {
+          for (const { runId } of remaining) await this.#change(runId);
+        }),
+      );
+    }
+    await this.#countInterrupts();
+    this.phase = "over";
+    this.changed();
+  }
+
+  /**
+   * Repeats the request until the cluster has decided, or the user stops.
+   * @param {string} runId
+   */
+  async #change(runId) {
+    while (!this.stopped) {
+      try {
+        const hasChanged = await this.action.send(runId, this.withInterrupts);
+        if (hasChanged) this.done++;
+        else this.needless++;
+        this.stalled = false;
+      } catch (e) {
+        this.stalled = isTemporary(e) && !isArchiveError(e) && /** @type {Problem} */ (e).code !== "queue_full";
+        if (!this.stalled) this.refused.push({ runId, why: /** @type {Problem} */ (e).message });
+      }
+      this.changed();
+      if (!this.stalled) return;
+      await new Promise((again) => setTimeout(again, retryMs));
+    }
+  }
+}

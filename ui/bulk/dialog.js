@@ -1,0 +1,163 @@
+// The dialog that cancels or retries all runs of a filter. It counts the runs, lets the user confirm, and shows the
+// progress.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { canCancelInterrupts, isUpgraded, mayAnywhere } from "../api/permissions.js";
+import { count, number } from "../text/format.js";
+import { actions, statusesOf } from "./actions.js";
+import { Batch } from "./batch.js";
+
+/** @import { Frame } from "../types.d.ts" */
+/** @import { Action } from "./actions.js" */
+
+/** The dialog names this many rejected runs. */
+const maxListedRejections = 20;
+
+export class BulkActions {
+  /** @type {Batch | undefined} */
+  #batch;
+
+  /** @param {Frame} frame */
+  constructor(frame) {
+    this.frame = frame;
+    addEventListener("beforeunload", (e) => {
+      if (this.#batch?.phase === "working") e.preventDefault();
+    });
+  }
+
+  /**
+   * The buttons for the actions that can apply to the runs of a filter.
+   * @param {() => URLSearchParams} filter returns the query of the list
+   */
+  buttons(filter) {
+    if (!isUpgraded() || !mayAnywhere("create")) return nothing;
+    return actions
+      .filter((action) => statusesOf(action, filter()).length > 0)
+      .map(
+        (action) =>
+          html`<button aria-haspopup="dialog"
+            @click=${() => this.#begin(action, filter())}>${action.verb} all…</button>`,
+      );
+  }
+
+  /**
+   * @param {Action} action
+   * @param {URLSearchParams} query
+   */
+  #begin(action, query) {
+    const batch = new Batch(action, query, this.frame.draw);
+    this.#batch = batch;
+    batch.select().catch((e) => {
+      if (this.#batch === batch) this.#close();
+      this.frame.fail(e);
+    });
+    this.frame.draw();
+  }
+
+  #close() {
+    if (this.#batch) this.#batch.stopped = true;
+    this.#batch = undefined;
+    this.frame.draw();
+  }
+
+  /**
+   * The first call stops the work, so that the user sees how far it came. The next one closes the dialog.
+   * @param {Event} e
+   */
+  #leave(e) {
+    e.preventDefault();
+    if (this.#batch?.phase === "working") this.#batch.stopped = true;
+    else this.#close();
+  }
+
+  dialog() {
+    const batch = this.#batch;
+    const leave = (/** @type {Event} */ e) => this.#leave(e);
+    const content = batch ? dialogContent(batch, leave) : nothing;
+    return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing}
+      @cancel=${leave}>${content}</dialog>`;
+  }
+
+  /** Call it after each drawing. */
+  drawn() {
+    const dialog = /** @type {HTMLDialogElement | null} */ (document.querySelector("dialog.bulk"));
+    if (!this.#batch) dialog?.close();
+    else if (dialog && !dialog.open) dialog.showModal();
+  }
+}
+
+/**
+ * @param {Batch} batch
+ * @param {(e: Event) => void} leave stops the work, or closes the dialog
+ */
+function dialogContent(batch, leave) {
+  const startButton =
+    batch.phase === "asking" && batch.total > 0
+      ? html`<button class="primary"
+        @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>`
+      : nothing;
+  return html`
+      ${batch.phase === "counting" || batch.phase === "asking" ? confirmation(batch) : progress(batch)}
+      <p class="buttons"><button autofocus @click=${leave}>${batch.phase === "working" ? "Stop" : "Close"}</button>
+        ${startButton}</p>`;
+}
+
+/** @param {Batch} batch */
+function confirmationTitle({ phase, action, total, openInterrupts }) {
+  if (phase === "counting") return `Counting… ${count(total, "run")} so far`;
+  if (total > 0) return `${action.verb} ${count(total, "run")}?`;
+  return openInterrupts ? "No run of this filter is open" : `No run of this filter can be ${action.done}`;
+}
+
+/** @param {Batch} batch */
+function confirmation(batch) {
+  const { phase, action } = batch;
+  const title = confirmationTitle(batch);
+  const choice = phase === "asking" && action.leavesInterrupts ? interruptsChoice(batch) : nothing;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}`;
+}
+
+/** @param {Batch} batch */
+function interruptsChoice(batch) {
+  const include = (/** @type {Event} */ e) =>
+    batch.includeInterrupts(/** @type {HTMLInputElement} */ (e.target).checked);
+  const checkbox = canCancelInterrupts()
+    ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>`
+    : nothing;
+  return html`${checkbox}
+    ${batch.withInterrupts ? nothing : openInterruptsWarning(batch.openInterrupts)}`;
+}
+
+/** @param {number | undefined} n */
+function openInterruptsWarning(n) {
+  const fact =
+    n === undefined ? "Interrupts can still be open" : `${count(n, "interrupt")} ${n === 1 ? "stays" : "stay"} open`;
+  return n === 0 ? nothing : html`<p class="warn" role="status">${fact}. A later approval continues the work.</p>`;
+}
+
+/** @param {Batch} batch */
+function progress({ phase, action, total, done, needless, refused, stalled, openInterrupts }) {
+  const decided = done + needless + refused.length;
+  const parts = [
+    `${number(done)} ${action.done}`,
+    needless > 0 && `${number(needless)} ${action.needless}`,
+    refused.length > 0 && `${number(refused.length)} refused`,
+  ];
+  const ending = decided < total ? "Stopped" : "Done";
+  const title = phase === "working" ? "Keep this page open" : ending;
+  const rejections = refused
+    .slice(0, maxListedRejections)
+    .map(
+      ({ runId, why }) =>
+        html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`,
+    );
+  const stallWarning =
+    stalled && phase === "working"
+      ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>`
+      : nothing;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2>
+    <progress aria-label="Progress" max=${total} value=${decided}></progress>
+    <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
+    ${phase === "over" ? openInterruptsWarning(openInterrupts) : nothing}
+    ${stallWarning}
+    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${rejections}</ul>`}`;
+}

@@ -1,0 +1,94 @@
+// The decisions that a person can make on an interrupt, and their request. A decision is sent as a new run of the
+// thread, in the `resume` field of its input. If several people decide, the first decision counts.
+import { get, Problem, threadPath } from "../api/request.js";
+import { isCut } from "../text/markup.js";
+import { reviewedCalls } from "./langchain-review.js";
+
+/** @import { Interrupt, InterruptEntry } from "../types.d.ts" */
+
+/**
+ * A choice on a card. The payload is JSON text, so that large numbers keep their digits.
+ * @typedef {{name: string, status: "resolved" | "cancelled", payload?: string}} Decision
+ */
+
+/** How long the new run waits for a host, in ms. Then the cluster ends it, and the interrupt is open again. */
+const takeoverMs = 60_000;
+
+/** @satisfies {{[name: string]: Decision}} */
+export const decisions = {
+  approve: { name: "Approve", status: "resolved", payload: '{"approved":true}' },
+  deny: { name: "Deny", status: "resolved", payload: '{"approved":false}' },
+  withdraw: { name: "Withdraw", status: "cancelled" },
+};
+
+/**
+ * Says why one approval cannot cover the calls of an interrupt, if that is so.
+ * @param {Interrupt} entry
+ */
+export function approvalObstacle(entry) {
+  const calls = reviewedCalls(entry);
+  const barred = calls.find((call) => !call.allowsApproval);
+  if (barred) return `${barred.name} allows no approval.`;
+  return calls.some((call) => isCut(call.arguments))
+    ? "A call is too long to show, so it cannot be approved here."
+    : undefined;
+}
+
+/**
+ * Says why one denial cannot cover the calls of an interrupt, if that is so.
+ * @param {Interrupt} entry
+ */
+export function denialObstacle(entry) {
+  const barred = reviewedCalls(entry).find((call) => !call.allowsDenial);
+  return barred && `${barred.name} allows no denial.`;
+}
+
+/**
+ * The decision that the curl command and the form propose. They must not approve what the card cannot approve.
+ * @param {Interrupt} entry
+ */
+export const proposedDecision = (entry) => (approvalObstacle(entry) ? decisions.deny : decisions.approve);
+
+/**
+ * The body of the request that resumes interrupts of one run.
+ * @param {InterruptEntry} entry one of them
+ * @param {[string, Decision][]} chosenById by the id of the interrupt
+ */
+export function requestOf({ threadId, runId }, chosenById) {
+  const metadata = JSON.stringify({ "runlog.askedBy": runId });
+  const resume = chosenById.map(([id, { status, payload }]) => {
+    const payloadField = payload === undefined ? "" : `,"payload":${payload}`;
+    return `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payloadField},"metadata":${metadata}}`;
+  });
+  return `{"threadId":${JSON.stringify(threadId)},"takeoverMs":${takeoverMs},"input":{"resume":[${resume}]}}`;
+}
+
+/**
+ * Returns the ids of a run's expired interrupts. An entry with `askedAt` comes from GET /v1/interrupts, which lists
+ * only one status. In that case, the expired ones are loaded from the thread.
+ * @param {InterruptEntry} entry
+ * @param {InterruptEntry[]} ofRun
+ */
+export async function expiredIds({ threadId, runId, askedAt }, ofRun) {
+  /** @type {Interrupt[]} */
+  const all = askedAt === undefined ? ofRun : (await get(`${threadPath(threadId)}?messages=false&limit=1`)).interrupts;
+  return all.filter((item) => item.runId === runId && item.status === "expired").map((item) => item.interruptId);
+}
+
+/**
+ * Says why the request with a decision has failed.
+ * @param {unknown} error
+ */
+export function errorText(error) {
+  if (!(error instanceof Problem)) return "The node does not respond at the moment. Your decision may have arrived.";
+  if (error.body?.interruptStatus === "replaced") {
+    return error.body.toolCallId
+      ? "A later turn has replaced this call, so it cannot be approved."
+      : "A later turn has replaced this interrupt. Read it again.";
+  }
+  if (error.code === "interrupt_not_pending")
+    return error.body?.interruptStatus === "expired"
+      ? "This interrupt has expired."
+      : "This interrupt was already decided.";
+  return error.status === 403 ? "Your key or ticket may not decide on this interrupt." : error.message;
+}

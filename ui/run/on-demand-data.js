@@ -1,0 +1,65 @@
+// The data of a run that only some parts of the run view need. Each value is loaded when a drawing first wants it.
+import { getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
+import { LatestRequest, paced } from "../api/latest-request.js";
+import { lastField } from "../text/json.js";
+import { childrenOf, tokensWithChildren } from "./related-runs.js";
+import { inputOf } from "./input-and-result.js";
+
+/** @import { Frame, Interrupt, Run } from "../types.d.ts" */
+
+const interruptPollMs = 5000;
+
+export class OnDemandData {
+  /**
+   * @param {Frame} frame
+   * @param {Run} run
+   */
+  constructor(frame, run) {
+    const path = runPath(run.runId);
+    this.state = new LatestRequest(
+      async (/** @type {number} */ offset) => lastField(await getText(`${path}/state?at=${offset}`), "state"),
+      frame.draw,
+      frame.fail,
+    );
+    this.record = new LatestRequest(
+      (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
+      frame.draw,
+      frame.fail,
+    );
+    this.interrupts = new LatestRequest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
+    setInterval(() => {
+      if (document.hidden) return;
+      if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.reload();
+    }, interruptPollMs);
+    this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(run.runId), frame.draw, frame.fail);
+    // This can fail for a retry, whose first run may have been deleted.
+    this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
+    // This fails on an older node, which does not have the route.
+    this.familyTokens = new LatestRequest(
+      paced(() => tokensWithChildren(run.runId)),
+      frame.draw,
+      logOnly,
+    );
+  }
+}
+
+/**
+ * Loads the interrupts of a run from its thread.
+ * @param {Run} run
+ * @returns {Promise<Interrupt[]>}
+ */
+async function interruptsOf({ runId, threadId }) {
+  try {
+    const thread = await getExact(`${threadPath(threadId)}?messages=false&limit=1`);
+    return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === runId);
+  } catch (e) {
+    if (e instanceof Problem && e.status === 403) return []; // this user can see the run, but not its thread
+    throw e;
+  }
+}
+
+/**
+ * Handles the failure of a request that the view can do without.
+ * @param {unknown} error
+ */
+export const logOnly = (error) => console.info(error);

@@ -1,0 +1,50 @@
+// The attempts of a step: how many there were, and the time and status of each.
+
+/** @import { Attempt, Step } from "../types.d.ts" */
+
+/**
+ * @typedef {object} Span an attempt in time
+ * @property {Attempt} attempt
+ * @property {number} from
+ * @property {number} to if the attempt was cut off, the last time at which it can have run
+ * @property {Step["status"]} status
+ */
+
+/**
+ * @param {Step} step
+ * @param {number} now the time of the shown moment
+ * @returns {Span[]}
+ */
+export function spansOf(step, now) {
+  return step.attempts.map((attempt, i) => {
+    const next = step.attempts[i + 1];
+    const from = attempt.startedAt;
+    const status = attemptStatus(step, attempt, !next);
+    return { attempt, from, to: Math.max(from, attempt.endedAt ?? next?.startedAt ?? step.endedAt ?? now), status };
+  });
+}
+
+/**
+ * @param {Step} step
+ * @param {Attempt} attempt
+ * @param {boolean} isLast
+ * @returns {Step["status"]}
+ */
+function attemptStatus(step, attempt, isLast) {
+  if (attempt.error !== undefined) return "failed";
+  if (isLast) return step.status;
+  if (isWait(step)) return "waiting";
+  return attempt.endedAt === undefined ? "cutOff" : "finished";
+}
+
+/**
+ * How often a step was tried.
+ * @param {Step} step
+ */
+export const attemptCount = (step) => (isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0));
+
+/**
+ * A sleep or an inbox begins again on each host. That is no new attempt.
+ * @param {Step} step
+ */
+export const isWait = ({ until, attempts }) => until !== undefined && attempts.every((a) => a.error === undefined);

@@ -1,0 +1,114 @@
+// The top of the run view: the bar with the id and the buttons of a run, and the lines with its origin and its facts.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { copyCurl, curl } from "../copy-button.js";
+import { downloadMarkdown } from "../markdown-download.js";
+import { metadataChips } from "../metadata-chips.js";
+import { may, whoIs } from "../api/permissions.js";
+import { post, runPath } from "../api/request.js";
+import { ago, count, epochMark } from "../text/format.js";
+import { tokensInWords } from "../token-counts.js";
+import { agentLink, jobFacts, status } from "../wait-status.js";
+import { endingFacts } from "./stop-reason.js";
+import { relatives } from "./related-runs.js";
+import { importOf } from "./imported-times.js";
+
+/** @import { Run, Step } from "../types.d.ts" */
+/** @import { Moment } from "./at-offset.js" */
+/** @import { RunView } from "./view-state.js" */
+
+/**
+ * @param {RunView} view
+ * @param {Run} run at the shown moment
+ * @param {string} tab
+ */
+export function headerBar(view, run, tab) {
+  const { frame } = view;
+  const live = view.at === null;
+  const threadLink =
+    run.threadId === view.id
+      ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}"
+        title="The thread of this run">${run.threadId}</a>`;
+  const canCancel = !view.run.ended && !run.ended && may("create", view.run);
+  return html`<div class="bar">
+      <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
+      ${threadLink}
+      ${agentLink(run)}${relatives(run)}
+      <span class="space"></span>
+      ${downloadMarkdown(frame, `${runPath(view.id)}/markdown`, view.id)}
+      ${copyCurl(() => curl(apiPath(view, tab)))}
+      ${view.retry.draw(view.run)}
+      ${canCancel ? cancelButton(view) : nothing}
+    </div>`;
+}
+
+/**
+ * The address of what is shown, in the API.
+ * @param {RunView} view
+ * @param {string} tab
+ */
+function apiPath(view, tab) {
+  const path = runPath(view.id) + (tab === "run" ? "" : `/${tab}`);
+  if (view.at === null || tab === "steps") return path;
+  if (tab === "events") return path + `?from=${Math.max(0, view.at - 1)}`;
+  return path + `?at=${view.at}`;
+}
+
+/** @param {RunView} view */
+function cancelButton(view) {
+  const { stoppedBy, cancelRequested } = view.run;
+  let label = "Cancel run";
+  if (stoppedBy === "timeout") label = "Stopping…";
+  else if (cancelRequested) label = "Cancelling…";
+  return html`<button class="danger" ?disabled=${cancelRequested} @click=${() => cancel(view)}>${label}</button>`;
+}
+
+/** @param {RunView} view */
+async function cancel(view) {
+  const effect = view.run.wait ? "It has no host, so it ends at once." : "Its host is asked to end it.";
+  if (!confirm(`Cancel the run ${view.id}? ${effect}`)) return;
+  try {
+    view.run = await post(`${runPath(view.id)}/cancel`, '{"reason":"cancelled on the web page"}');
+    view.frame.draw();
+  } catch (e) {
+    view.frame.notice(e instanceof Error ? e.message : String(e));
+  }
+}
+
+/**
+ * The number of events, and where they come from: an imported file or a host.
+ * @param {RunView} view
+ * @param {Moment} moment
+ */
+export function originLine(view, { run, offset }) {
+  const imported = importOf(run);
+  if (imported) return html`${count(offset, "event")} · imported from ${imported.file} ${ago(run.startedAt)}`;
+  const host = run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing;
+  return html`${host}${count(offset, "event")} · began ${ago(run.startedAt)}`;
+}
+
+/**
+ * Who had the lease at the shown moment.
+ * @param {RunView} view
+ */
+function holder({ outline, moment }) {
+  return outline?.epochs.find((e) => e.epoch === moment.run.epoch)?.holder ?? moment.run.lease?.holder ?? "";
+}
+
+/**
+ * Who has created the run, what can end it, its tokens and its metadata.
+ * @param {RunView} view
+ * @param {Step[]} steps at the shown moment
+ */
+export function facts(view, steps) {
+  const { run, moment } = view;
+  const { createdBy, usage, metadata } = run;
+  const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
+  const hasChildren = view.at === null && (view.data.children.want("")?.runs.length ?? 0) > 0;
+  const all = hasChildren ? tokensInWords([view.data.familyTokens.want("")]) : "";
+  const creator = createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing;
+  const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
+  const totalTokens = all ? html`<p data-with-children>With children: ${all}</p>` : nothing;
+  return html`<div
+    class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
+}

@@ -1,0 +1,52 @@
+// Reads what the thread view shows: the thread, the messages of one branch, and the summaries of its runs.
+import { inTurnOrder, readBranch } from "./thread-branch.js";
+import { get, getExact, threadPath } from "./api/request.js";
+import { InterruptCalls } from "./interrupts/tool-call-loader.js";
+
+/** @import { Run, Thread } from "./types.d.ts" */
+
+/** How many messages are loaded at first, and how many each click adds. */
+const initialMessages = 60;
+const messagesPerClick = 200;
+
+/** @typedef {{thread: Thread, branch: import("./thread-branch.js").Branch}} LoadedThread */
+
+export class ThreadLoader {
+  #maxMessages = initialMessages;
+
+  /**
+   * @param {string} threadId
+   * @param {string | null} head the run at which the branch ends; null: the newest one
+   */
+  constructor(threadId, head) {
+    this.path = threadPath(threadId);
+    this.head = head;
+    this.calls = new InterruptCalls(threadId);
+  }
+
+  /** @returns {Promise<LoadedThread>} */
+  async read() {
+    /** @type {Thread} */
+    const thread = await getExact(`${this.path}?messages=false`);
+    thread.interrupts = await this.calls.addTo(thread);
+    const lastRunId = this.head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId;
+    return { thread, branch: await readBranch(lastRunId, this.#maxMessages) };
+  }
+
+  /** Makes the next reads include older messages. */
+  includeOlderMessages() {
+    this.#maxMessages += messagesPerClick;
+  }
+}
+
+/**
+ * Returns the summaries of a thread's newest runs.
+ * @param {string} threadId
+ */
+export async function summariesOf(threadId) {
+  /** @type {{runs: Run[], nextCursor?: string}} */
+  const { runs, nextCursor } = await get(
+    `/v1/runs?${new URLSearchParams({ threadId, summary: "true", limit: "1000" })}`,
+  );
+  return { runs, byRun: new Map(runs.map((r) => [r.runId, r.summary])), complete: !nextCursor };
+}
