@@ -32,8 +32,8 @@ import { checkAlreadyApproved } from "./stale-approvals.js";
  * @property {import("./history-pagination.js").LoadedHistory} [loaded] the part of the thread that the frontend has
  * @property {AskOptions} [asking] the options for `ask`. They are set if, and only if, a route handler sends the
  *   request
- * @property {(logged: any[]) => number | undefined} [endIn] finds the end of the frontend's list in the log. With it, a
- *   user message follows that end, on any branch
+ * @property {(logged: any[]) => number | undefined} [endIn] returns the index in `logged` after the last message that
+ *   the frontend has. If it is set, a new user message continues from there, even if that is on an older branch
  * @property {() => any[]} [oldChat] returns the messages of an existing chat, which an empty thread imports
  * @property {(logged: any[], thread: Thread, rewrite: BranchRewrite) => Promise<any[]>} edit returns the logged
  *   messages with the frontend's edits
@@ -59,6 +59,7 @@ export async function send(log, request, thread) {
   // retry.
   for (let retries = 3; ; retries--) {
     try {
+      // The reply to a new user message has no parts yet.
       return { runId: await sendUserMessage(log, request, thread), messageId: replyIdOf(last), parts: [] };
     } catch (error) {
       if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error;
@@ -79,6 +80,7 @@ const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inClust
  */
 async function sendUserMessage(log, request, knownThread) {
   const { chatId, asking, signal } = request;
+  // A cluster can queue runs from `claimsLevel` on.
   const [thread, canQueue] = await Promise.all([knownThread ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread);
   // `unqueued` has the queued runs that an edit replaces, and `repeats` is the existing run of a repeated request.
@@ -88,8 +90,8 @@ async function sendUserMessage(log, request, knownThread) {
     ? editQueued(log, request, thread, plan)
     : startTurn(log, request, thread, plan, canQueue));
   if (!runId) return sendUserMessage(log, request); // the queue has changed, so plan again
-  // Cancel the runs ahead only with `interrupt`, because an app can let replaced runs finish. A repeated request
-  // cancels them, too, because the first request may have failed at this point.
+  // After an edit, the replaced runs may still be open. They are cancelled only if the app has chosen the `onBusy` mode
+  // "interrupt". A repeated request cancels them, too, because the first request may have failed at this point.
   if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
     await cancelRunsBeforeEdit(log, { runId, threadId: chatId }, signal);
   return runId;
@@ -125,15 +127,16 @@ async function startTurn(log, request, thread, { parent, before, results, added,
   // `added` the new ones. `results` has the frontend's tool outputs, and `dismissed` the interrupts to cancel.
   // `replaces` says that the newest branch loses turns, as after an edit.
   const { asking, shown = [] } = request;
-  const row = before.at(-1);
+  const previous = before.at(-1);
   // `parent.to` returns the input that turns the branch into this conversation. It has a `branchPoint` if logged
   // messages change.
   const { messages, branchPoint } = await parent.to([...before, ...added]);
-  // The outputs of the frontend's tools follow their calls. On a new branch, the copies of those calls come first.
+  // The outputs of the frontend's tools must follow their calls. On a new branch, `messages` has the copies of those
+  // calls, so the outputs go just before the user message (-1). Otherwise the calls are logged, and they go first (0).
   messages.splice(branchPoint ? -1 : 0, 0, ...results);
-  // If the reply before is a row that the log lacks, the frontend can have outputs for its calls, too.
-  if (row?.role === "assistant" && !parent.logged.includes(row))
-    messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
+  // If the previous message is a reply that the log lacks, it is a row. The frontend can have outputs for it, too.
+  if (previous?.role === "assistant" && !parent.logged.includes(previous))
+    messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, previous), thread));
   // A plain new message waits in the queue. A replacement, or a cluster without queues, needs a fixed parent run.
   const appended =
     canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(parent.branch);

@@ -34,15 +34,17 @@ export class LoadedHistory {
   async read(thread, options) {
     const page = this.#page;
     let branch = await readBranch(this.#nodes, thread, { ...options, page });
-    // Another tab can have regenerated the turn before this part. The new branch then lacks this part.
+    // Another tab can have regenerated a turn that is older than the loaded ones. The new branch then has none of the
+    // loaded turns, so read its newest page instead.
     if (page?.from && branch.messages.length === 0)
       branch = await readBranch(this.#nodes, thread, { ...options, page: { turns: page.turns } });
+    // Record the oldest loaded turn, unless another call has moved it meanwhile, or the caller has chosen the run.
     if (page === this.#page && options?.runId === undefined) this.#beginAt(branch.nextCursor);
     return branch;
   }
 
   /**
-   * Adds the turns before this part, and returns them.
+   * Loads the page before the oldest loaded turn, and returns it.
    * @param {Thread} thread
    * @param {Init} init
    */
@@ -55,7 +57,7 @@ export class LoadedHistory {
     return older;
   }
 
-  /** @param {string | undefined} from */
+  /** @param {string | undefined} from the cursor of the oldest loaded turn, or undefined if no older turn exists */
   #beginAt(from) {
     this.#page = this.#page && from ? { ...this.#page, from } : undefined;
   }

@@ -89,6 +89,7 @@ export class PromptBuilder {
     if (!needsResult(part)) return;
 
     const { metadata, logIndex = 0 } = this.#loggedResults.get(toolCallId) ?? {};
+    // If the output had values that JSON lacks, such as bytes, the metadata lists their types.
     const decoded = decode(part.output, metadata?.[typesKey]);
     const output = await outputOf({ ...part, output: decoded }, this.#tools?.[toolName]);
     const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
@@ -160,7 +161,7 @@ class ModelCall {
     const request = defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput });
     const response = defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted });
     this.addToAssistant(rankOfCall, request);
-    this.addToTool(0, response);
+    this.addToTool(0, response); // the lowest rank, so it precedes the result of its call
   }
 
   messages() {
@@ -175,15 +176,18 @@ class ModelCall {
 const sortedByRank = (parts) => parts.sort((a, b) => a.rank - b.rank).map(({ part }) => part);
 
 /**
- * The SDK acts on a new decision. A provider also needs the old decisions about its own tools.
+ * Reports whether the prompt needs the approval request of a tool call, and the response to it. It does in two cases:
+ * - The user has decided, but the call has no outcome yet ("approval-responded"). The SDK acts on that decision.
+ * - The provider runs the tool. It also needs the decisions on which it has already acted.
  * @param {any} part
  */
 const needsApprovalParts = ({ state, approval, providerExecuted }) =>
   state === "approval-responded" || (providerExecuted && approval?.approved !== undefined);
 
 /**
- * A provider's tool gets only a result that it really had. Any other call needs one, if only an error, unless it has a
- * new decision. Then the SDK adds the result.
+ * Reports whether the prompt needs a result for a tool call. A provider's tool gets only a result that it really had.
+ * Any other call must have one, so an unfinished call gets an error. The exception is a call on which the user has just
+ * decided: the SDK adds its result.
  * @param {any} part
  */
 function needsResult({ state, providerExecuted }) {
@@ -200,7 +204,7 @@ function needsResult({ state, providerExecuted }) {
  * @param {number} logIndex the index of the result among the messages of the log
  */
 function rankOfResult({ approval, toolCallId }, logIndex) {
-  // A denial without an interrupt has the id of its call.
+  // A call can be denied without any request. Its `approval` is then made up, and has the id of the call.
   const wasRequested = approval && approval.id !== toolCallId;
   if (!wasRequested) return 0;
   return approval.approved ? 1 + logIndex : Number.MAX_SAFE_INTEGER;

@@ -1,5 +1,7 @@
 // A reply pauses when a tool call needs the user's approval, or when the frontend runs the tool. `useChat` then posts
 // its copy of that reply, with the approvals and outputs. This file creates the run that continues the reply.
+//
+// A "row" is a message that an app has saved in its own database, with a version that grows with each save.
 import { cancellingResume } from "../client/replaced-run-cancels.js";
 import { fallback, hasCode } from "../errors.js";
 import { digest } from "../platform/digest.js";
@@ -33,14 +35,15 @@ export async function sendDecisions(log, request, thread) {
   // `rewrite.logged` is the conversation in the log. `edited` also has the frontend's edits, or the app's saved rows.
   const { parent: rewrite, before: edited } = plan;
   const { branch } = rewrite;
-  // Only an app with route handlers (`asking`) saves rows, so only its messages need a row version.
+  // If rows are copied into the log, the copy stores their version, so that later saves count on from there. Only an
+  // app with route handlers saves rows, and only these handlers set `request.asking`.
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
 
   // Case 1: an imported chat ends with approvals that no run has requested. The reply continues without those calls.
   const withoutImported = withoutOldApprovals(edited, replyMessage, thread);
   if (withoutImported) {
     const { messages, branchPoint } = await rewrite.to(withoutImported.messages);
-    const { parts, first } = withoutImported;
+    const { parts, first } = withoutImported; // `first` has the chunks that remove the calls in the frontend, too
     return ask(
       log,
       request,
@@ -49,11 +52,13 @@ export async function sendDecisions(log, request, thread) {
     ).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
   }
 
+  // If the log ends with this reply, `input` has what the frontend adds to it. It is undefined if that is nothing.
   const isLastLogged = rewrite.logged.at(-1)?.id === replyMessage.id;
   const input = isLastLogged ? await continuation(log, run, branch, rewrite.logged.at(-1), replyMessage) : undefined;
   const hasNothingNew = isLastLogged && !input;
   const sendsEdits = !hasNothingNew && hasEditsUpTo(plan, replyMessage);
   if (sendsEdits) rejectApprovalWithEdits(input);
+  // This throws if the user has approved another call than the one that the interrupt is now about.
   checkShownCalls(replyMessage, rewrite.logged, branch);
 
   // Case 2: the frontend has also edited messages, so the run rewrites the conversation.
@@ -87,7 +92,11 @@ function hasEditsUpTo({ parent: rewrite, before: edited, replaces }, replyMessag
   return isEdited && edited.at(-1)?.id === replyMessage.id;
 }
 
-/** @param {{ resume?: any[] } | undefined} input */
+/**
+ * Throws if the input approves a call. The edits could have changed that call, so the user would approve something else
+ * than what runs.
+ * @param {{ resume?: any[] } | undefined} input
+ */
 function rejectApprovalWithEdits(input) {
   if (input?.resume?.some(({ payload }) => payload?.approved === true)) {
     throw new TypeError(
@@ -97,8 +106,8 @@ function rejectApprovalWithEdits(input) {
 }
 
 /**
- * Reports whether a run was rejected because another tab was faster, which is no error. But the user must learn that
- * an interrupt was replaced.
+ * Reports whether a run was rejected because another tab was faster, which is no error. An interrupt with the status
+ * "replaced" does not count: the decision has then had no effect, and the user must learn that.
  * @param {any} error
  */
 const hasLostRace = (error) =>

@@ -8,22 +8,24 @@ import { toUIMessages } from "./to-ui-messages.js";
 /** @import { Reply } from "./reply-identity.js" */
 
 /**
- * Finds a reply of any age: in the queue, in the newest run, or finished in the history.
- * @param {ChatRequests} queue
+ * Finds a reply of any age: among the thread's queued runs, in the newest run, or finished in the history.
+ * @param {ChatRequests} chat the chat's state in the transport. `loaded` reads the part of the history that it shows
  * @param {Thread} thread
  * @param {string} id of the reply, or of its user message
  * @returns {Promise<Reply | undefined>}
  */
-export async function replyFor(queue, thread, id) {
+export async function replyFor(chat, thread, id) {
   const isMeant = (/** @type {any} */ message) =>
     message.id === id || (message.role === "user" && replyIdOf(message) === id);
+  // A queued run writes the reply to the last of its messages.
   const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
   if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
-  const logged = toUIMessages(await queue.loaded.read(thread));
+  const logged = toUIMessages(await chat.loaded.read(thread));
   const at = logged.findLastIndex(isMeant);
   if (at < 0) return undefined;
   const isInNewestTurn = at >= logged.findLastIndex(({ role }) => role === "user");
-  if (isInNewestTurn) return newestReply(queue, thread);
+  if (isInNewestTurn) return newestReply(chat, thread);
+  // The match is the reply itself, or the user message just before it.
   const replyMessage = logged.slice(at, at + 2).find(({ role }) => role === "assistant");
   return replyMessage && { messageId: replyMessage.id, parts: replyMessage.parts };
 }
@@ -31,12 +33,15 @@ export async function replyFor(queue, thread, id) {
 /**
  * Returns the reply that the newest run writes. If that run has taken queued user messages from its inbox, it is the
  * reply to the last of them.
- * @param {ChatRequests} queue
+ * @param {ChatRequests} chat
  * @param {Thread} thread
  */
-export async function newestReply(queue, thread) {
+export async function newestReply(chat, thread) {
   const [run] = thread.runs;
-  const take = (await queue.takes.inNewest(thread)).at(-1);
+  // A "take" is the point at which a run has taken a queued user message.
+  const take = (await chat.takes.inNewest(thread)).at(-1);
   if (take) return replyAfter(run.runId, take);
-  return replyOf(run.runId, toUIMessages(await queue.loaded.read(thread, { at: Math.min(run.tail, 1) })));
+  // Read the conversation as it was when the run began: `at: 1` includes only the run's first event, which has its
+  // input. A run without events needs `at: 0`.
+  return replyOf(run.runId, toUIMessages(await chat.loaded.read(thread, { at: Math.min(run.tail, 1) })));
 }

@@ -19,7 +19,7 @@ export async function grantsOf(nodes, init) {
  * Returns the error to throw for a failed claim. If the credential is the cause, the error also says what it allows.
  * @param {Nodes} nodes
  * @param {unknown} error
- * @param {string} prefix
+ * @param {string} prefix the host has tried to claim the runs whose ids begin with it
  */
 export async function explainClaimError(nodes, error, prefix) {
   if (!hasCode(error, "forbidden")) return error;
@@ -56,8 +56,11 @@ export function warnOfKeyInFrontend(credential) {
   );
 }
 
-/** @param {Grant} grant */
+/**
+ * Returns a text such as "read, write for acme:".
+ * @param {Grant} grant
+ */
 function describeGrant({ may, prefix, thread, run, stream }) {
-  const object = thread ?? run ?? stream ?? (prefix === "" ? "everything" : prefix);
-  return `${may.join(", ")}${object ? ` for ${object}` : ""}`;
+  const target = thread ?? run ?? stream ?? (prefix === "" ? "everything" : prefix);
+  return `${may.join(", ")}${target ? ` for ${target}` : ""}`;
 }

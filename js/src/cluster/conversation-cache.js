@@ -21,7 +21,7 @@ const maxThreadChars = 256 << 20;
 /** Returns the cache of a client. */
 export const conversationCacheOf = perObject((/** @type {Nodes} */ nodes) => new ConversationCache(nodes));
 
-/** An LRU cache of the threads that a client has read. All ids are those of the cluster. */
+/** An LRU cache of the threads that a client has read. All ids include the tenant's prefix, as in the cluster. */
 class ConversationCache {
   #nodes;
   /**

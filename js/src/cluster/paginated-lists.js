@@ -20,7 +20,8 @@ export async function* rowsOf(nodes, kind, query, signal, patienceMs) {
 }
 
 /**
- * Yields the rows that match a filter, with the ids of the program.
+ * Yields the rows that match a filter. With a tenant, their ids lose its prefix: "acme:x" in the cluster is
+ * "x" in the program. `tenant.received` converts the ids of a row, and `tenant.inProgram` a single id.
  * @param {Client} log
  * @param {"runs" | "threads" | "interrupts" | "schedules"} kind
  * @param {any} [options]
@@ -28,6 +29,7 @@ export async function* rowsOf(nodes, kind, query, signal, patienceMs) {
  */
 export async function* list(log, kind, { summary, minDurationMs, ...filter } = {}, more = {}) {
   const { _nodes: nodes, _tenant: tenant } = log;
+  // Older nodes would ignore the parameters in the last argument, so `filterQuery` checks the cluster's level for them.
   const query = await filterQuery(log, filter, { summary, minDurationMs, ...more }, ["agent", "since", "until"]);
   for await (const row of rowsOf(nodes, kind, query, filter.signal)) {
     yield {

@@ -6,8 +6,9 @@ import { transferTimeoutMs } from "./request-attempt.js";
 /** @import { Init } from "./nodes.js" */
 
 /**
- * A single address can be a proxy, which may forward any request to a silent node. So the first attempts of a request
- * that is usually quick, or of a poll, get only this short timeout. It is more than nginx needs to notice such a node.
+ * A silent node accepts a request, but never responds. If the client has only one address, that can be a proxy, which
+ * may forward any request to such a node. So the first attempts on a route that is usually quick get only this short
+ * timeout. So do the first attempts of each long poll. The timeout is more than nginx needs to notice a silent node.
  */
 const shortAttemptMs = 4000;
 
@@ -27,12 +28,14 @@ export class RetryPolicy {
    * @param {number} addressCount
    */
   constructor(path, init, addressCount) {
+    // `patienceMs` limits all attempts together, and `attemptMs` each one. `heldMs` is set for a long poll: it is how
+    // long the node may wait before it responds.
     const { patienceMs = 60_000, attemptMs, heldMs = 0 } = init;
     const startsShort = attemptMs === undefined && (heldMs > 0 || (addressCount === 1 && quickRoutes.test(path)));
     this.#init = init;
     this.#addressCount = addressCount;
     this.#shortAttemptsLeft = startsShort ? shortAttempts : 0;
-    /** After this time, no retry begins. A wait for a request slot can postpone it. */
+    /** After this time, no retry begins. The caller postpones it if the request has to queue behind other requests. */
     this.deadline = Date.now() + patienceMs;
   }
 
@@ -48,8 +51,8 @@ export class RetryPolicy {
    * @param {RunlogError} failure
    */
   allows(failure) {
-    const { repeat = isTransient } = this.#init;
-    if (failure.code !== "unreachable" && !repeat(failure)) return false;
+    const { repeat: isRetryable = isTransient } = this.#init;
+    if (failure.code !== "unreachable" && !isRetryable(failure)) return false;
     // Another node may still have its copy of a damaged run, but waiting does not help.
     return failure.code !== "archive_damaged" || this.#failures + 1 < this.#addressCount;
   }
@@ -61,7 +64,7 @@ export class RetryPolicy {
    * @param {number} retryAfterMs from the header Retry-After, or NaN
    */
   next(failure, hasTimedOut, retryAfterMs) {
-    const { extraMs } = this.#init;
+    const { extraMs } = this.#init; // a function with which the sender of the request can extend the deadline
     this.#failures++;
     const pauseMs = this.#backoff(retryAfterMs);
     // A short attempt that has timed out is retried even after the deadline.
@@ -72,7 +75,7 @@ export class RetryPolicy {
 
   /**
    * Each node is tried once without a pause. After that, the pauses grow to two seconds, with jitter.
-   * @param {number} retryAfterMs counts only if there is no other address
+   * @param {number} retryAfterMs counts only if there is no other address, and only up to five seconds
    */
   #backoff(retryAfterMs) {
     const rounds = this.#failures - this.#addressCount;

@@ -39,6 +39,7 @@ export async function* readWithReconnects(nodes, path, isComplete, signal) {
       { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity },
       async (response, attempt) => {
         await checkEventStream(response);
+        // An attempt is one request to one node. `keep` leaves it open after `send` has returned, until `release`.
         return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };
       },
     );
@@ -81,7 +82,7 @@ export async function* readWithReconnects(nodes, path, isComplete, signal) {
       await untilNextPoll(signal);
       continue;
     }
-    nodes.next(attempt.at);
+    nodes.next(attempt.at); // leave the node whose connection has ended
     // Exponential backoff with jitter, up to two seconds.
     await pause(Math.min(2000, 20 * 2 ** connectionsSinceEvent) * (0.5 + Math.random() / 2), signal);
   }

@@ -1,5 +1,5 @@
-// Implements `connect`: the stream of server-sent events with which an AG-UI client joins a conversation. All ids are
-// those of the cluster.
+// Implements `connect`: the stream of server-sent events with which an AG-UI client joins a conversation. The option
+// `scope` selects `connectThread` or `connectBranch`. The caller has already added the tenant's prefix to all ids.
 import { conversationCacheOf } from "./conversation-cache.js";
 import { checkEventStream } from "./proxy-responses.js";
 import { readBranch, readThread } from "./history.js";
@@ -68,7 +68,8 @@ export async function connectBranch(nodes, input, signal) {
 }
 
 /**
- * Opens a stream of server-sent events, with their attachments from the cache. Each chunk has whole lines.
+ * Opens a stream of server-sent events. The node sends a short mark instead of each attachment, and the client's cache
+ * puts the attachment back. Each chunk of the result has whole lines.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {string} path with a query
@@ -77,12 +78,13 @@ export async function connectBranch(nodes, input, signal) {
  */
 function openEventStream(nodes, threadId, path, init) {
   const cache = conversationCacheOf(nodes);
+  // `web` requests a standard Response, whose body can be piped.
   return nodes.send(
     path + cache.query,
     { ...init, headers: { Accept: "text/event-stream" }, web: true },
     async (response, attempt) => {
       await checkEventStream(response);
-      attempt.keep();
+      attempt.keep(); // the connection stays open after `send` has returned
       const web = /** @type {Response} */ (response);
       return web.body
         ? new Response(web.body.pipeThrough(cache.attachmentsTransform(threadId, init.signal)), web)
@@ -99,11 +101,11 @@ function openEventStream(nodes, threadId, path, init) {
  * @param {Json[]} messages of the branch
  */
 function resetSnapshotFor(clientMessages, messages) {
-  const sent = messages.filter(({ role }) => role !== "activity");
-  if (messages.length === 0 || clientMessages.every(({ id }, i) => id === sent[i]?.id)) return [];
+  const nonActivities = messages.filter(({ role }) => role !== "activity");
+  if (messages.length === 0 || clientMessages.every(({ id }, i) => id === nonActivities[i]?.id)) return [];
   // If the branch has activities, this metadata makes the client drop its own activities, too.
   const metadata =
-    sent.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
+    nonActivities.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
   // The snapshot has one placeholder with the role "reasoning", so that the client drops its own reasoning. The real
   // snapshot then replaces the placeholder, which has the id of its first message.
   return [{ type: "MESSAGES_SNAPSHOT", messages: [{ id: messages[0].id, role: "reasoning", content: "" }], metadata }];
@@ -111,7 +113,8 @@ function resetSnapshotFor(clientMessages, messages) {
 
 /**
  * Returns the events that a client gets instead of an event of an ended run. The client reads open interrupts only from
- * the last RUN_FINISHED. It accepts that event only if no span is open, so only the start and the snapshots precede it.
+ * the last RUN_FINISHED, so that event gets them. The client rejects it while a message or a tool call is unfinished,
+ * as after a failure. So all events before it are dropped, except RUN_STARTED and the snapshots.
  * @param {Json} event
  * @param {{ threadId: string, runId: string }} ids
  * @param {unknown[]} interrupts

@@ -32,9 +32,11 @@ export function listOf({ messages, resume }, shownRunId) {
     earlier,
     resume,
     shownRunId,
+    // Compares the last message that is being sent with its copy in the thread's queue.
     compare: ({ content }) => (JSON.stringify(content) === JSON.stringify(sending.at(-1)?.content) ? "same" : "edited"),
     endIn: (logged) => endIn(logged, lastTurnOf(earlier)),
     resultsFor: ({ logged }) => resultsFor(logged, earlier),
+    // A chat can have begun before the app used runlog. An empty thread then imports the earlier messages.
     oldChat: sendingStart > 0 ? () => oldChatOf(earlier) : undefined,
   };
 }

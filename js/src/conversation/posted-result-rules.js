@@ -10,12 +10,13 @@ import { queuedIn } from "./posted-queue-edits.js";
  * Reports whether the frontend may send the result of a tool call that has none. Not every such call is the frontend's:
  * a host may still be running it, or may have been cut off.
  * @param {Json} result
- * @param {Version} parent
- * @param {ThreadState} state
- * @param {Rules} rules
+ * @param {Version} parent the branch that the new run would continue
+ * @param {ThreadState} state `newest` is the thread's newest branch, and `calls` the tool history
+ * @param {Rules} rules those for this kind of frontend
  */
 export function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
-  // With the rule "open", any call of an ended run qualifies.
+  // Some kinds of frontend may send a result for any open call of an ended reply. On the newest branch, the last run
+  // must have ended. An older branch always qualifies.
   if (resultsForCalls === "open") return parent !== newest || thread.runs[0].ended;
 
   // The call must be in the tool history, and no result for it may wait in the queue.
@@ -27,6 +28,7 @@ export function maySendResult({ toolCallId }, parent, { thread, newest, calls = 
   const callIdsOfRun = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
   // A later run can raise an interrupt about the call, too.
   const openInterrupts = parent.branch.interrupts.filter(({ status }) => status === "pending");
+  // The transcript adds a suffix to a reused call id. `findCall` returns the transcript's id for that of an interrupt.
   const hasInterrupt = [...interruptsOfRun, ...openInterrupts].some(
     ({ interrupt }) => interrupt?.toolCallId && findCall(callIdsOfRun, interrupt.toolCallId) === toolCallId,
   );
@@ -34,8 +36,9 @@ export function maySendResult({ toolCallId }, parent, { thread, newest, calls = 
 
   // "pending" means that the run has ended and left the call to the frontend.
   if (call.status === "pending") return true;
-  // A run that ends with interrupts does not mark its other calls as pending, so they count, too. The exception is an
-  // approval of TanStack AI, which holds its own tools back until the decision.
+  // A run that ends with interrupts marks none of its calls as pending, so the frontend may send results for those
+  // without an interrupt. The exception is an interrupt of the kind "approval", which TanStack AI raises: that library
+  // holds its own tools back until the decision, so an open call can be the server's.
   return (
     interruptsOfRun.length > 0 && interruptsOfRun.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval")
   );

@@ -12,6 +12,7 @@ import { canonicalJson } from "../json.js";
  * @property {boolean} [id] an id that a program may create anew each time it runs
  */
 
+// The rules for single fields: `equal` has no special case, and `id` is for an id that a program may create anew.
 /** @type {Field} */
 const equal = {};
 /** @type {Field} */
@@ -23,6 +24,7 @@ const subagent = { subagentRunId: id };
 const message = { messageId: id };
 const call = { toolCallId: id };
 const metadata = { metadata: equal };
+/** The rule for `outcome`: an event without one means a success. */
 const success = { absent: { type: "success" } };
 
 /**
@@ -142,7 +144,7 @@ function valueOf(event, path) {
 }
 
 /**
- * Returns a fingerprint that is the same for equal CUSTOM or RAW events.
+ * Returns a fingerprint that is the same for equal "notices", which are CUSTOM or RAW events.
  * @param {any} event
  */
 export const noticeOf = (event) =>

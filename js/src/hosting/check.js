@@ -22,8 +22,8 @@ import { checkSummarize, summarizing } from "./summarize-option.js";
 /** This many workers read and replay runs at the same time. */
 const workerCount = 16;
 /**
- * A worker waits this long for a replay, and then takes the next run while the replay continues. An agent that needs
- * longer probably never calls a recorded step, and such long waits should overlap.
+ * A worker waits this long for an agent, and then takes the next run while that replay continues. A replay is usually
+ * quick. A slow one probably waits for a recorded step that the new code never calls, and such waits should overlap.
  */
 const workerWaitMs = 100;
 
@@ -31,7 +31,7 @@ const workerWaitMs = 100;
  * Calls an agent for the open runs. index.d.ts describes it.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
- * @param {CheckOptions & { declared: boolean }} options
+ * @param {CheckOptions & { declared: boolean }} options `declared`: the agent has an input type from `defineAgent`
  * @returns {Promise<Checked>}
  */
 export async function check(log, agent, options) {

@@ -23,7 +23,7 @@ export function checkSummarize(options) {
  * Wraps an agent so that it gets the summarized conversation, if the option is set.
  * @param {(run: any) => any} agent
  * @param {Summarize | undefined} options
- * @param {Json[]} [claimed] the summarized messages, if the claim has brought them
+ * @param {Json[]} [claimed] the summarized conversation, if the cluster has sent it when this host claimed the run
  * @returns {typeof agent}
  */
 export function summarizing(agent, options, claimed) {
@@ -31,6 +31,7 @@ export function summarizing(agent, options, claimed) {
   return async (run) => {
     run.messages = await run[stepsSymbol].summarize(options, claimed);
     const result = await agent(run);
+    // A source is a stream or a list of events, which an agent without steps returns.
     if (isSource(result))
       throw new TypeError(
         "runlog: summarize needs an agent with steps, but this one returns events. Use `invoke` of an adapter",

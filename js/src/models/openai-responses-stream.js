@@ -8,20 +8,23 @@ import { objectsIn } from "./provider-json.js";
 const textDeltaType = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/;
 
 /**
- * Tells stream-compaction.js which events of the original stream it can merge: "Hel" and "lo" become "Hello".
+ * Tells stream-compaction.js which events of the original stream it can merge: "Hel" and "lo" become "Hello". A pattern
+ * for fields matches a field's path in an event, which begins with a dot, such as `.delta`.
  * @type {Format["deltaPatterns"]}
  */
 export const deltaPatterns = {
   eventTypes: /(text|refusal|arguments|input|code|command|diff)\.delta$/,
   concatenatedFields: /^\.(delta|logprobs)$/,
   latestValueFields: /^\.(obfuscation|sequence_number)$/,
-  // All except `item_id` and indexes such as `output_index`.
+  // The fields that count as the model's output, so that a merge must not lose them. These are all fields except
+  // `item_id` and indexes such as `output_index`.
   outputFields: /^\.(?!item_id$|\w+_index$)/,
 };
 
+/** Reads the events of one stream. It keeps the event to store, and returns the output that readers see live. */
 export class EventJoiner {
   /**
-   * What is stored: the last event, once it has come.
+   * The events ("frames") that the step stores: only the last event, once it has come.
    * @type {Json[]}
    */
   frames = [];
@@ -76,6 +79,7 @@ export class EventJoiner {
   #end({ response, ...event }) {
     // Some servers leave the output out of the last event.
     const output = response.output?.length > 0 ? response.output : this.#doneItems();
+    // The stream that is generated from the stored event numbers its events anew, so the old number is dropped.
     this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
     this.isOver = true;
     // Some servers stream only some items, with other indexes. So items are compared by type.
@@ -97,7 +101,8 @@ export class EventJoiner {
 const itemIndexOf = ({ output_index, item_id, item }) => output_index ?? item_id ?? item?.id;
 
 /**
- * Returns the output of a whole item.
+ * Returns the output of a whole item. A call of a tool that the provider defines ("built-in") gives a TOOL piece, which
+ * only marks its position among the texts. A call of the program's tools gives none.
  * @type {(item: Json, index: number) => Piece[]}
  */
 export function piecesIn(item, index) {

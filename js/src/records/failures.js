@@ -10,7 +10,10 @@ import { causeIn, causeOf, standInFor } from "./exception-codec.js";
 /** @import { Finished } from "../types.js" */
 
 /**
- * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
+ * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure a part of a failed step's
+ *   record. `error` is the text of the exception, and `cause` the exception as JSON. `code` is a reason such as a
+ *   timeout, and `runId` names a child that has not completed. `by` names the steps whose failures have caused this
+ *   one, so that a retry of the run executes them again
  */
 
 /**
@@ -20,6 +23,7 @@ import { causeIn, causeOf, standInFor } from "./exception-codec.js";
  * @returns {Failure}
  */
 export function stepFailureOf(error) {
+  // Each enclosing step has wrapped the original exception in a StepFailed. Unwrap it. The set also ends a cycle.
   const wrappers = new Set();
   let innermost = error;
   while (innermost instanceof StepFailed && innermost.cause !== undefined && !wrappers.has(innermost)) {
@@ -79,7 +83,8 @@ function publicTextOf(error) {
 }
 
 /**
- * Returns the `refusal` of an agent's exception, if it has one. It can also come from a step or a child.
+ * Returns the `refusal` of an agent's exception: the message with which runlog has rejected something as too large.
+ * Readers of the run may see it. It can also come from a step or a child. Other exceptions have none.
  * @param {unknown} error
  */
 export function refusalIn(error) {
@@ -97,11 +102,13 @@ export function errorOf(record, { name, call }) {
   const explanation = interrupted ? interruptionText(name, code) : String(record.error);
   const fallbackCause = causeIn(explanation);
   if (interrupted && code === timeoutCode) Object.assign(fallbackCause, { name: "TimeoutError", code });
+  // Other hosts could not restore the class of the thrown error, so all hosts use a stand-in with its stored fields.
   const cause = standInFor(record.cause ?? fallbackCause, record.stack);
 
   const ErrorClass = interrupted ? StepInterrupted : StepFailed;
   const message = interrupted && call ? interruptedResult(code) : explanation;
   const error = new ErrorClass(message, { cause, code, runId });
+  // `blame` records that an error comes from this step. If the agent throws it on, `blamedFor` finds the step for `by`.
   blame(cause, name);
   return blame(error, name);
 }

@@ -6,7 +6,10 @@
 import { wasRaced } from "./promise-consumers.js";
 /** @import { Task, Timer } from "../types.js" */
 
-/** An agent without an open step for this time is taken to wait for its inbox. The host releases no run before that. */
+/**
+ * If an agent has no open step for this time, it is taken to wait for its inbox. The host does not give up an idle run
+ * any sooner.
+ */
 const idleMs = 250;
 
 /**

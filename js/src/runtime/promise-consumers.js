@@ -148,7 +148,8 @@ function addConsumer(watched, consumer) {
 }
 
 /**
- * Before the runtime passes settlers to `then`, it reads `constructor`. That read was mistaken for an `await`.
+ * Before the runtime passes settlers to `then`, it reads `constructor`. The getter in `watchConsumers` records that
+ * read as an `await`, which is a consumer without `chained`. This removes that consumer again.
  * @param {WatchedPromise} watched
  */
 function removeFalseAwait({ consumers }) {
@@ -174,6 +175,7 @@ const isRace = (combinator) => combinator === "race" || combinator === "any";
  * @param {Error} error made in `then`
  */
 function combinatorIn({ stack = "" }) {
+  // The first frame is the patched `then` itself, and the second is its caller.
   const [, caller = ""] = String(stack)
     .replace(/^Error.*\n/, "")
     .split("\n");

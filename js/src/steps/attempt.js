@@ -49,7 +49,8 @@ export class Attempt {
    */
   cost = {};
   /**
-   * Further fields for the record of a failure, which describe the prompt of a model call. The adapters set them.
+   * Further fields for the record of a failure. In a model call, the adapter describes the prompt in them. They have
+   * nothing to do with `scope.mark`.
    * @type {object | undefined}
    */
   mark;
@@ -96,7 +97,7 @@ export class Attempt {
       usage: (tokens) => {
         this.usage.push(usageOf(tokens));
       },
-      // `step`, `tool`, `sleep` and so on. They come last, because V8 is slow with properties after a spread.
+      // Adds `step`, `tool`, `sleep` and so on. Keep this spread last: V8 is slow with properties that follow one.
       ...scope.forUsers(),
     };
   }
@@ -123,6 +124,7 @@ export class Attempt {
         role: kind === "TEXT" ? "assistant" : "reasoning",
         metadata,
       };
+      // If the log rejects a live event, the outbox sets `refused` on the event's `source`.
       this.#outbox.stream({ event: serializeEvent(start), source: this, onStored: () => (message.stored = true) });
     }
     if (delta !== "")
@@ -188,15 +190,17 @@ export class Attempt {
   }
 
   /**
-   * Returns the value of the step in a form that fits into one append with its events. If needed, long texts in the
-   * value become references to the same texts in the events. A step that uses this must pass `withTexts` as its option
-   * `recall`, which restores the texts on a new host.
+   * Makes the step's value fit into one append with its events. For example, a model's reply can have the same long
+   * tool arguments as an emitted event. If both together are too large, the text in the value becomes a reference to
+   * that event. A step that calls this must pass `withTexts` (text-deduplication.js) as its option `recall`, so that a
+   * new host resolves the references.
    * @template T
    * @param {T} value
    */
   fitted(value) {
     if (!needsSharing(value, [...this.#endEvents(), ...this.#events])) return value;
-    this.#events.push(...this.#endEvents()); // a new host gets only the emitted events
+    // A reference can point only to an emitted event, because a new host gets no others. So emit the ENDs now.
+    this.#events.push(...this.#endEvents());
     for (const message of this.#messages.values()) message.isEnded = true;
     return withReferences(
       value,

@@ -9,14 +9,15 @@ import { Inbox } from "./inbox.js";
 /** @import { Parts, Task } from "../types.js" */
 /** @import { StoreOutcome } from "./wait-steps.js" */
 
+/** Performs the inbox steps of one run. */
 export class InboxStep {
   #parts;
   #store;
   #inbox;
 
   /**
-   * @param {Parts} parts
-   * @param {StoreOutcome} store
+   * @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`)
+   * @param {StoreOutcome} store stores the record of a step, and returns it
    */
   constructor(parts, store) {
     this.#parts = parts;
@@ -33,7 +34,9 @@ export class InboxStep {
     const { outbox, waits } = this.#parts;
     const { name, scope, audience } = task;
     while (!isAborted(task)) {
-      // A queued message must win a race against a later timeout. So `look` holds back other waits meanwhile.
+      // `take` returns the inputs of the queued runs, or an empty list if there are none. It returns undefined if some
+      // are queued, but no code awaits the inbox.
+      // A queued message must win a race against a later timeout. So `look` lets no other wait end during the request.
       const inputs = await waits.look(this.#inbox.take(task));
       if (inputs?.length) {
         await scope.order.live(); // `take` has stored the record, and earlier results reach the agent first
@@ -48,7 +51,8 @@ export class InboxStep {
       if (!end.message) break;
     }
 
-    // Once the empty result is on its way to the log (`isDecided`), a later abort is ignored.
+    // The inbox has taken nothing. It stores an empty result, or else, after an abort, that it was cancelled.
+    // `isDecided` says that the result is on its way to the log, so a later abort is ignored.
     task.isDecided = !isAborted(task);
     if (task.isDecided) return this.#store(task, { value: [] });
     scope.throwIfStopped();
@@ -71,6 +75,7 @@ export class InboxStep {
         if (isQueuedButNotAwaited) waits.wake(task);
       };
     }
+    // A wait with `message` ends when a message is queued. One with `unheard` ignores the queue, and needs `wake`.
     return waits.wait(task, isQueuedButNotAwaited ? { until, unheard: true } : { until, message: true });
   }
 }

@@ -38,7 +38,7 @@ export class StepRunner {
   /** Counts the attempts of all steps, to give each a unique id. */
   #attempts = 0;
 
-  /** @param {Parts} parts */
+  /** @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`) */
   constructor(parts) {
     this.#parts = parts;
   }
@@ -46,7 +46,8 @@ export class StepRunner {
   /**
    * Calls the function of a step until an attempt stores its outcome.
    * @param {Task} task
-   * @param {import("./replay-or-run.js").Start} start
+   * @param {import("./replay-or-run.js").Start} start `past` has the stored step records, and `begin` the fields of the
+   *   next start record. `origin` is set if the step has first begun in an earlier run
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
     const { name, scope, watch } = task;
@@ -68,6 +69,7 @@ export class StepRunner {
         } else {
           outbox.defer(outbox.beginEvent(name, begin));
         }
+        // What the inner scope knows about this step. `watch` tracks the changes of a framework's context object.
         const outer = { parent: scope, name, past, origin, watch, isModelCall: task.streams };
         return this.#attempt(this.#prepare(task, outer, facts));
       });
@@ -89,6 +91,7 @@ export class StepRunner {
   async #delay(task, until) {
     const { waits } = this.#parts;
     const { hurriesWith } = task;
+    // A delay that is skipped still goes through `waits`, which orders it among the other waits that are over.
     const alreadyOver = { at: 0 };
     if (hurriesWith?.aborted) await waits.wait(task, { until }, alreadyOver);
     else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
@@ -105,13 +108,16 @@ export class StepRunner {
     if (!repeat) return true;
     // Without a recently confirmed lease, another host may have the run.
     if (!heldRun.isConfirmed) return true;
+    // The log may reject this record, and that must show before the function has any effect.
     if (name.length > longNameChars) return true;
-    // A later host discards a stored model reply unless a record shows that a step may have used it.
+    // The step may use a model's stored reply. After a deploy has changed the prompt, a later host discards that reply,
+    // unless a start record shows that a step may have used it.
     if (scope.order.replies.actsOnReply(name)) return true;
-    // If this run fails and its interrupt reopens, the next run needs the record to know that the step has begun.
+    // The step may act on a decision, or on an earlier run's tool call. If this run fails, its interrupt opens again,
+    // and the next run needs the record to know that the step has begun.
     const isToolCallOfOtherRun = callId !== undefined && !journal.toolCalls.ids.has(callId);
     if (journal.mayResume || isToolCallOfOtherRun) return true;
-    // The number of the attempt must grow even if the step kills each of its hosts.
+    // The step may kill each of its hosts. Without a stored start record, the number of its attempt might never grow.
     const isFirstStepAfterTakeover = heldRun.leases > 1 && !outbox.hasBegun;
     return attempt > 1 || isFirstStepAfterTakeover;
   }
@@ -127,6 +133,7 @@ export class StepRunner {
     const { steps, heldRun, journal, outbox } = this.#parts;
     const { runId, epoch } = heldRun;
     task.scope.throwIfStopped();
+    // `endsWith` is an AbortSignal that ends the attempt as a timeout does.
     const timeout = task.timeoutMs !== undefined || task.endsWith ? new StepTimeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
     const inner = new Scope(steps, signal, outer);

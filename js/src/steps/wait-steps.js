@@ -38,7 +38,7 @@ export class WaitSteps {
   #childStep;
   #inboxStep;
 
-  /** @param {Parts} parts */
+  /** @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`) */
   constructor(parts) {
     this.#parts = parts;
     const store = this.#store.bind(this);
@@ -50,7 +50,8 @@ export class WaitSteps {
    * Waits, stores the outcome, and returns its record.
    * @param {Task} task
    * @param {Awaited} awaited
-   * @param {import("./replay-or-run.js").Start} start
+   * @param {import("./replay-or-run.js").Start} start `begin` has the start record's fields, and `key` computes the
+   *   step's idempotency key
    * @returns {Promise<Finished>}
    */
   async perform(task, awaited, { begin, key }) {
@@ -64,7 +65,7 @@ export class WaitSteps {
       return await this.#store(task, { value: null });
     } catch (error) {
       if (!failsOnlyTheStep(error, awaited)) throw error;
-      const record = await storeError(outbox, task, undefined, error);
+      const record = await storeError(outbox, task, undefined, error); // no function has run, so there is no attempt
       await task.scope.order.live();
       return record;
     }
@@ -107,7 +108,8 @@ export class WaitSteps {
 }
 
 /**
- * Reports whether the log has rejected an event, or the cluster is too old for an option of a child.
+ * Reports whether an error is stored as the failure of the step, which the agent can catch. That is so if the log has
+ * rejected an event, or if the cluster is too old for an option of a child.
  * @param {unknown} error
  * @param {Awaited} awaited
  */

@@ -36,35 +36,41 @@ export async function invoke(run, chat, given) {
     storeInstructions,
     ...options
   } = given;
-  const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
+  // `scopeOf` also marks the agent as one with steps. From here on an error fails the run, and no other host tries it.
+  const scope = scopeOf(run);
   checkArguments(chat, options, given);
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const state = new InvokeState(steps, continuesEarlierWork(run), options, noRepeat);
   await scope.ready();
 
-  // Read the history, and restore the values that the tools of earlier runs have put into the context object.
+  // Read the history. Drop the denials that this run overrules with an approval, and give each interrupt the id that
+  // its tool call has on this branch.
   const { runId } = run;
   const usesHistory = !options.messages;
   const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), runId));
+  // Restore the values that the tools of earlier runs have put into the context object.
   scope.restoreEarlier(state.tools.context);
+  // With `approvalsNeed`, only an approval whose sender the cluster has checked lets a tool run.
   state.restrictApprovals(needsOf("approvalsNeed", approvalsNeed), history.interrupts, runId);
 
-  // Find the calls that this run has approved, and deny those that a later user message has passed over.
+  // Find the calls that this run has approved. An interrupt is "passed over" if the user has sent a new message instead
+  // of a decision. Its call is denied here.
   const approved = await approvedCallsOf(runSteps, history, runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
   const passedOver = usesHistory ? passedOverInterrupts(history) : [];
+  // The transcript renames a call if a model reuses its id. `chat` needs the original ids of the decided calls.
   const decidedCalls = interruptedCalls(
     history.interrupts.filter((entry) => entry.byRunId === runId || passedOver.includes(entry)),
   );
-  state.model.takenIds = takenCallIds(history);
+  state.model.takenIds = takenCallIds(history); // a new call must not get one, or an old decision would fit it
   const denials = await state.deny(passedOver.map(({ interrupt }) => interrupt.toolCallId));
   history.messages = withResults(history.messages, denials);
 
   // Find the decisions for `chat`. A run of `record` has no `input`, so read that from the log if it can matter.
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input()));
   const resume = planResume({ ...input, ...options }, { history, passedOver, runId, usesHistory });
-  if (!resume) return "";
+  if (!resume) return ""; // the run only closes older interrupts, so `chat` has nothing to do
 
   // Build the messages. A placeholder text replaces each attachment that the model has rejected.
   const readable = withNotes(
@@ -77,8 +83,9 @@ export async function invoke(run, chat, given) {
     ? toChatMessages(withIdsInChat(readable, decidedCalls), { allowUntrustedInstructions })
     : forModel(readable, allowUntrustedInstructions);
 
+  // `resumed` has the approved calls whose decisions `chat` gets. The middleware notices if `chat` skips such a call.
   const resumed = approved.filter((call) => decisionOn(call, resume.decisions));
-  const { ended, ...approvalMiddleware } = approvalTracker(runSteps.approved, approved, resumed, options.tools);
+  const { ended: onChatEnd, ...tracker } = approvalTracker(runSteps.approved, approved, resumed, options.tools);
   state.tools.edits = approverEdits(resumed, resume.decisions, history.messages);
 
   const startChat = () =>
@@ -87,7 +94,7 @@ export async function invoke(run, chat, given) {
       ...state.options,
       // Give each approved call the arguments that its approver saw, and restore the order within each reply.
       messages: applyLayouts(approved.reduce(withCallAsShown, messages)),
-      middleware: [...state.options.middleware, approvalMiddleware],
+      middleware: [...state.options.middleware, tracker],
       stream: true,
       abortController: steps.controller,
       runId,
@@ -95,11 +102,12 @@ export async function invoke(run, chat, given) {
       resume: resume.decisions,
       parentRunId: resume.parentRunId,
     });
+  // The loop works between its steps, so the host must not take the run for one that only waits, and release it.
   const releaseRun = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
     const text = await steps.run(() => state.follow(startChat));
-    ended();
+    onChatEnd();
     return text;
   } finally {
     steps.close();

@@ -10,7 +10,7 @@
  * @param {any} sent
  */
 export function recordChunk(chunks, sent) {
-  const { rawEvent: _, ...chunk } = sent;
+  const { rawEvent: _, ...chunk } = sent; // `rawEvent`, the provider's original event, is not stored
   const last = chunks.at(-1);
   const continues =
     typeof chunk.delta === "string" &&

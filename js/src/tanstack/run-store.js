@@ -99,6 +99,7 @@ export function runStore(log) {
     get: async (runId) => recordOf(await log.run(runId)),
     listByThread: (threadId) => listRecords(log, { threadId }),
     listByParentRun: (parentRunId) => listRecords(log, { parentRunId }),
+    // The running records whose `detachedSince`, which TanStack sets, is at least `ttlMs` ago.
     listReclaimable: async ({ now, ttlMs }) =>
       running(await listRecords(log, { status: "running" })).filter(
         ({ detachedSince }) => detachedSince <= now - ttlMs,
@@ -143,7 +144,8 @@ function planUpdate(log, runId, run, fields) {
   const endsOpenRun = fields.status && fields.status !== "running" && !run.ended;
   if (!endsOpenRun) return { changes: fields };
   const heldRun = findHeldRun(log._tenant.inCluster(runId), run.lease?.holder);
-  // The run is this store's if this client renews its lease, or several clients share it.
+  // `heldRun` exists if this process has the lease. This store may end the run if its own client renews that lease
+  // (`keeper`), or if several clients of the process have acquired the run (`shared`).
   if (heldRun && (heldRun.keeper === log._leases || heldRun.shared))
     return { changes: fields, runToEnd: heldRun.use === "idle" ? heldRun : undefined };
   if (run.lease?.state !== "held") return { changes: fields };
@@ -167,6 +169,7 @@ async function endIdleRun(heldRun, { status, error }) {
     const events = heldRun.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }, last] : [last];
     await heldRun.append(events.map(serializeEvent));
   } catch {
+    // The end could not be stored. Give the lease up, so that the run does not stay with this process.
     await heldRun.release().catch(() => {});
   }
   dropHeldRun(heldRun);

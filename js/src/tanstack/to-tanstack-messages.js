@@ -36,11 +36,13 @@ export async function* tailChunks(log, runId, options) {
     const event = log._tenant.receivedEvent(stored);
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
-    // These events take back or move earlier messages. TanStack's client cannot do that, so it gets all messages again.
+    // A withdrawal or the start of a retry takes back earlier messages, and a "taken" event moves the messages of a
+    // queued run into this one. TanStack's client can do neither, so it gets all messages again.
     // `at` ends the transcript right after this event, and `minOffset` makes sure that the node has that event.
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
     threadId ??= (await readRun(log._nodes, id, { signal })).threadId;
-    const { messages } = await cache.of(threadId).read(path, { signal }, "branch");
+    const { messages } = await cache.of(threadId).read(path, { signal }, "branch"); // "branch" names the cache's entry
+    // These messages go to a reader and not to a model, so those with untrusted instructions stay.
     yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
   }
 }

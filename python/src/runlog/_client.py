@@ -168,6 +168,7 @@ class Client:
         parsed_access = read_access(access)
         nodes = _as_tuple(urls) if urls else parsed_access.servers
         headers = checked_headers(headers, parsed_access.headers())
+        # A session has the connections and the leases of one process. Use `_session`, which differs after a fork.
         self._first_session = Session(Settings(nodes, parsed_access, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
@@ -522,8 +523,8 @@ class Client:
         RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
         earlier work, unless `force` is set.
 
-        `force` also passes later runs that have ended without a step, a child, a tool call or a reply. The returned id
-        has them in `passed_run_ids`. Send their messages again.
+        `force` also skips later runs of the thread that have ended without a step, a child, a tool call or a reply.
+        The returned id has them in `passed_run_ids`. Send their messages again.
 
         `from_step` names a top-level step, such as "model#2". That step runs again, too, and so does all that came
         after it. Nothing is undone.
@@ -638,8 +639,8 @@ class Client:
     def follow(self, thread_id: str, *, after: str = "c0.0") -> AsyncIterator[tuple[str, dict[str, Any]]]:
         """Yields cursor and event of a thread, one run after the other, for ever.
 
-        `thread` returns a cursor for `after`. When the queue of the thread changes, this yields the CUSTOM event
-        `runlog.queued` with the unchanged cursor.
+        `thread` returns a cursor for `after`. The default begins with the oldest event that is kept. When the queue of
+        the thread changes, this yields the CUSTOM event `runlog.queued` with the unchanged cursor.
         """
         return self._events(follow_thread(self._nodes, self._tenant.in_cluster(thread_id), after))
 
@@ -664,6 +665,7 @@ class Client:
         if (producer is None) != (seq is None):
             raise ValueError("give both producer and seq, or neither")
         run_id, sent = self._tenant.in_cluster(run_id), self._tenant.sent_event
+        # A single event is accepted, too, although the annotation does not say so.
         body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
         session = self._session
         async with session.append_locks.locked(run_id):
@@ -933,7 +935,9 @@ class Client:
     async def _new_run_id(self, thread_id: str | None, key: str | None) -> str | None:
         """Returns an id for a new run of a tenant, or None if the cluster should choose it.
 
-        Only a secure cluster gives a run the tenant of its thread. There, a ticket for a thread may name no run.
+        The run id of a tenant needs its prefix. A cluster with access control takes that from the run's thread, and a
+        ticket for a thread may not even name a run id. So the client chooses the id only if there is no thread, or if
+        the cluster has no access control (`is_open`). The same `key` gives the same id.
         """
         if not self._tenant.prefix or (thread_id is not None and not await self._session.run_creator.is_open()):
             return None
@@ -971,12 +975,15 @@ class Client:
         if name is not None:
             selection["agent"] = name
         selection["maxTakeovers"] = int(min(self._max_takeovers, MAX_TAKEOVERS))
+        # The claims below request the summarized conversation, so the agent can trust the one that a claim brings.
         fn = summarizing(fn, summarize, trusts_claims=True)
 
         def serve(session: Session) -> Awaitable[int]:
             leases = session.leases
             claim_fields = leases.lease_fields() | selection | {"takeoverMs": milliseconds(leases.takeover)}
             above_chars = summarize.above_chars if summarize else None
+            # `works_on` says whether this process still has a run. It is that of the client's session, which includes
+            # the sessions of all invocations of a handler.
             claims = Claims(session.nodes, session.levels, claim_fields, self._session.works_on, above_chars)
             host = dataclasses.replace(self._host(publishes_result, session), summarizes=summarize is not None)
             execute = functools.partial(self._execute, host, fn, on_end)

@@ -49,7 +49,10 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
     RunInput = typing_extensions.TypeVar("RunInput", default=dict[str, Any])
 
     class _Messages:
-        """Gives `Run.messages` its type. An agent with a plain name can pass them as dicts, and read any field."""
+        """Only for type checkers: makes the type of `Run.messages` depend on the type of the run's input.
+
+        A run without a TypedAgent has plain dicts, so it can pass them to any library, and read any field.
+        """
 
         @overload
         def __get__(self, run: "Run[dict[str, Any]]", owner: object) -> list[dict[str, Any]]: ...
@@ -61,7 +64,10 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
 else:
     RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
-_REJECTION_PAUSE = 0.02  # a thread that catches all exceptions in a loop must not spin
+# When no step may begin any more, a call from another thread raises only after this many seconds. Otherwise a thread
+# that catches all exceptions in a loop would spin.
+_REJECTION_PAUSE = 0.02
+# The options of a step that has only defaults, built once. `_options` explains `is_exact`.
 _USUAL_OPTIONS = {is_exact: StepOptions(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
 
 
@@ -117,6 +123,7 @@ class Run(Generic[RunInput]):
         self.epoch = held_run.epoch
         self.agent = held_run.run.get("agent") or None
         self.metadata = without_unset(held_run.metadata or {})
+        # Each release for a wait has cost one more lease. Any further lease after the first is a takeover.
         self.taken_over = held_run.lease_number > 1 + execution.journal.releases_to_wait
         self._input: JsonObject = (execution.journal.started or {}).get("input") or {}
         self.messages = [*execution.branch["messages"]]  # the agent can trim its list
@@ -180,9 +187,9 @@ class Run(Generic[RunInput]):
         Path. Every host gets it with these types. A result that cannot be stored fails the step with the code
         `result_not_stored`, and no retry calls `fn` again.
 
-        There is one exception, unless the agent is a TypedAgent: a result that `json.dumps` takes has lists for tuples,
-        and texts as keys. Its enums stay enums only if the return annotation of `fn` names them. The same holds
-        for its named tuples, if JSON changes nothing outside them.
+        There is one exception, unless the agent is a TypedAgent. A result that `json.dumps` accepts is stored as plain
+        JSON, so tuples come back as lists, and keys as strings. An enum in it stays an enum only if the return
+        annotation of `fn` names its class. So does a named tuple, provided that JSON changes nothing outside it.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
         order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
@@ -400,6 +407,7 @@ class Run(Generic[RunInput]):
     ) -> StepOptions:
         if isinstance(repeat, str):  # "false" would repeat the effect
             raise TypeError(f"repeat must be True or False, not {repeat!r}")
+        # An exact result keeps its tuples and its non-string keys, although JSON could convert them.
         is_exact = self._execution.typed_agent is not None
         if repeat is True and call_id is None and retry is None and timeout is None:
             return _USUAL_OPTIONS[is_exact]
@@ -417,6 +425,7 @@ class Run(Generic[RunInput]):
             work.close()
             advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"
             raise RuntimeError(f"with global_hooks=False, the caller of a step needs the agent's context. {advice}")
+        # `rejection` returns an error if no step may begin any more. A caller in another event loop gets it here.
         if asyncio.get_running_loop() is not loop and (rejection := self._execution.open_steps.rejection(None)):
             work.close()  # the host's event loop can end at any moment
             await asyncio.sleep(_REJECTION_PAUSE)
@@ -431,7 +440,9 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
 
     async def with_input(run: Run[Any]) -> Any:
         run._execution.typed_agent = agent
-        if not run._execution.journal.has_decisions:  # the first input can be gone, and the agent may not need it
+        # Check the input now, except in a run that resumes an interrupt. That run inherits fields from the first input,
+        # which can have been deleted, and the agent may not need them.
+        if not run._execution.journal.has_decisions:
             run.input = build_input(run._execution, run._input, run.run_id)
         return await fn(run)
 

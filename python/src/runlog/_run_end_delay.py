@@ -16,7 +16,7 @@ from ._errors import RunlogError
 from ._hosted_run import HostedRun
 
 _POLL_INTERVAL = 0.5  # between two reads of the run
-_MAX_END_DELAY = 10.0  # a cancel has the same default
+_MAX_END_DELAY = 10.0  # seconds. By default, a host has as long to end a run after a cancel
 
 
 async def delay_end(hosted: HostedRun, status: str) -> None:
@@ -25,7 +25,10 @@ async def delay_end(hosted: HostedRun, status: str) -> None:
 
 
 async def delay_end_after_cancel(hosted: HostedRun) -> None:
-    """Waits for the functions while the cluster sets `cancelWaits`. The cluster limits that time."""
+    """Waits for the functions while the run has `cancelWaits`, which says that its end lets other work begin.
+
+    This needs no timeout, because the cluster ends a cancelled run itself if its host takes too long.
+    """
     await _await_functions_while(hosted, lambda run: run.get("cancelWaits"))
 
 

@@ -2,6 +2,8 @@
 
 That is RUN_FINISHED or RUN_ERROR. All readers see this event. So what only hosts may see, such as a child's result or
 the details of an exception, goes into a step record just before it.
+
+`execution.notes` has what the agent has added to the terminal event, such as its interrupts.
 """
 
 from contextlib import suppress
@@ -31,17 +33,22 @@ class Completion(NamedTuple):
 
 
 async def finish_steps(execution: Execution, *, agent_has_returned: bool) -> None:
-    """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
+    """Waits for all steps, and then allows no more.
+
+    An agent that has returned must first have made all the step calls that earlier hosts have recorded.
+    """
     execution.scopes.agent_has_raised = not agent_has_returned
     execution.waits.end_agent(returned=agent_has_returned)
     if agent_has_returned:
-        with suppress(RunlogError):  # the run fails with that error anyway
+        with suppress(RunlogError):  # such as `steps_diverged`. The run fails with that error anyway
             await execution.scopes.agent.caught_up()
     await execution.open_steps.finish()
     if agent_has_returned:
         for check in execution.final_checks:
             check()
+    # Warn of an interrupt about a tool call that was never made.
     check_interrupts(execution.notes, execution.has_result_by_call_id, execution.branch["messages"])
+    # An earlier run may have finished tools for this one. Append those of their results that are still missing.
     await publish_results_at_end(execution)
 
 
@@ -54,7 +61,7 @@ async def build_completion(hosted: HostedRun, result: Any) -> Completion:
     await _require_levels_for(hosted, interrupts)
     if interrupts:
         return Completion("waiting", [finished])
-    if not execution.result_is_stored:
+    if not execution.result_is_stored:  # it is stored only for a child run, or if the host publishes results
         return Completion("completed", [finished])
     return Completion("completed", _with_result(finished, execution, result, is_public=hosted.host.publishes_result))
 
@@ -63,7 +70,7 @@ async def store_failure(hosted: HostedRun, failure: Exception) -> None:
     """Stores RUN_ERROR, after a record with the details of the failure if the log accepts that."""
     if hosted.execution:
         hosted.execution.provisional_texts.withdraw()  # the live text of unfinished work leaves the transcript
-    if hosted.journal:  # the journal was read, so all nodes hide step records from readers
+    if hosted.journal:  # the run's step records were read, so all nodes are new enough to hide them from readers
         try:
             record = step_record(failure_of(failure, hosted.held_run.run_id))
             return await hosted.writer.end(record, error_event(failure) | _usage(hosted))
@@ -78,6 +85,7 @@ def _with_result(finished: JsonObject, execution: Execution, result: Any, *, is_
     result_json = result_to_json(execution.result_for_caller(result), execution.typed_agent)
     if result_json is None:
         return [finished]
+    # JSON does not show which fields of a pydantic model were not set, so their description goes with the result.
     unset_fields = unset_of_result(execution.result_for_caller(result), execution.typed_agent)
     for_caller: JsonObject = {"unset": unset_fields} if unset_fields else {}
     if is_public:

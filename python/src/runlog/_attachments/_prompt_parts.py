@@ -11,7 +11,8 @@ from typing import Any
 
 from .._api_types import JsonObject
 
-# A node's export of a prompt turns a text file into this line, followed by its text.
+# An export turns a text file into a head line, such as "[document text/csv a.csv]", followed by the file's text. If a
+# model has rejected the file, the note "[left out: …]" follows instead. The pattern then does not match.
 _TEXT_FILE_HEAD = re.compile(r"^\[\w+ (?:text/|application/json).{0,999}\]\n(?!\[left out)", re.MULTILINE)
 # The fields that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
 _CONTENT_FIELDS = (
@@ -21,7 +22,7 @@ _CONTENT_FIELDS = (
 
 
 def files_in(prompt: object) -> list[JsonObject]:
-    """Returns the attachments of a prompt, with the text files of an export."""
+    """Returns the attachments of a prompt. For a text file in an export, its head line stands in as the content."""
     parts: list[JsonObject] = []
     for message in prompt if isinstance(prompt, list) else [prompt]:
         for part in parts_of(message):
@@ -43,7 +44,8 @@ def is_attachment(part: object) -> bool:
         return False
     if not part.get("type"):
         return bool(_content_of(part))
-    return not re.search("text$|^tool_", str(part["type"]))
+    is_text_or_tool_part = re.search("text$|^tool_", str(part["type"]))  # such as `input_text` or `tool_result`
+    return not is_text_or_tool_part
 
 
 def attachment_name(part: JsonObject) -> str:
@@ -53,7 +55,7 @@ def attachment_name(part: JsonObject) -> str:
     if "\n" in text or " " in text:
         text = "".join(text.split())
     start = text.find(",") + 1 if text.startswith("data:") else 0  # a slice would copy the file
-    # A URL or a provider's file id is short, so it is hashed whole.
+    # A URL ("https:…") or a provider's file id ("file-…") is short, so it is hashed whole.
     is_link = re.match(r"\w{2,5}:|file", text[start : start + 6])
     text = text[start:] if is_link else _samples_of(text, start)
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
@@ -89,7 +91,7 @@ def _samples_of(text: str, start: int) -> str:
     length = end - start
     head = text[start : min(start + 1024, end)]
     tail = text[max(start, end - 1024) : end]
-    stride = (length >> 10) + 1
+    stride = (length >> 10) + 1  # `>> 10` divides by 1,024
     # The alphabets of base64 differ in these characters.
     return re.sub("[-_+]", "/", f"{length}{head}{tail}{text[start:end:stride]}")
 

@@ -1,5 +1,8 @@
 """Collects the earlier runs whose model calls can show that an attachment was rejected.
 
+If a model rejects an attachment, such as a damaged image, each later prompt with it would fail, too. So the host reads
+how the model calls of earlier runs have ended, and leaves such an attachment out. This file selects those runs.
+
 A conversation can have thousands of runs. So the search goes back from the newest, and stops at a run whose calls have
 succeeded with all attachments. The status of a run is no help here, because an agent can catch the error of a model.
 """
@@ -12,7 +15,7 @@ from .._events import has_summary
 from ._evidence import Attachment
 from ._model_call_outcomes import ModelCall, model_calls_of_run
 
-_UNKNOWN_INDEX = -1
+_UNKNOWN_INDEX = -1  # the `last_index` of a run that has no message in the conversation
 
 
 class EarlierRun(NamedTuple):
@@ -20,7 +23,7 @@ class EarlierRun(NamedTuple):
 
     calls_of_all_models: list[ModelCall]
     calls: list[ModelCall]
-    """Those that count for the model for which the next prompt is built."""
+    """Those that went to the model for which the next prompt is built. If either model is unknown, a call counts."""
     last_index: int
     """The index of its last message. It can have sent only the attachments up to there."""
 
@@ -38,12 +41,12 @@ async def read_relevant_runs(
     runs = []
     for run_id in reversed(run_ids):
         run = await reader.read(run_id)
-        if run.last_index == _UNKNOWN_INDEX:
+        if run.last_index == _UNKNOWN_INDEX:  # the conversation has none of its messages
             if has_summary(messages):
                 break  # the summary covers this run and the older ones
             continue
         if run.last_index >= current_turn:
-            continue  # the current run is its retry, and gets the same prompt
+            continue  # it is of the newest turn, so the current run is its retry, and must get the same prompt
         runs.append(run)
         if _makes_older_runs_irrelevant(run, attachments):
             break
@@ -69,7 +72,8 @@ class _RunReader:
         all_calls = [ModelCall(*fields) for fields in await self._earlier.cached(model_calls_of_run, run_id)]
         calls = [call for call in all_calls if call.counts_for(self._model)]
         last_index = self._last_reply_index_by_run_id.get(run_id, _UNKNOWN_INDEX)
-        # In a run with a rejected call, an attachment can have come by steering, after the last reply.
+        # The last reply may not be the run's last message. The run can have taken a user message from its inbox after
+        # that reply, and the model can have rejected an attachment of it. So read which message is really the last.
         if last_index == _UNKNOWN_INDEX or not _have_succeeded(calls):
             last_id = await self._earlier.cached(_last_message_id, run_id)
             last_index = max(last_index, self._index_by_message_id.get(last_id, _UNKNOWN_INDEX))

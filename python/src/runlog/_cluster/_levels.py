@@ -49,7 +49,7 @@ class Levels:
             if time.monotonic() >= deadline:
                 why = f"a node has an older version that would ignore {what}, or runs with --hold-level"
                 raise RunlogError("upgrade_pending", why)
-            self._nodes.switch_from(self._nodes.current)
+            self._nodes.switch_from(self._nodes.current)  # another node may know the new level already
             await asyncio.sleep(0.2)
 
     async def has(self, level: int, retry_timeout: float = 30.0) -> bool:

@@ -1,6 +1,7 @@
 """Encodes the values in a context object as JSON, with their classes and their shared references.
 
-Unlike pickle, decoding imports no module and calls no function that the data names.
+A context object is the object that a framework passes to all tools of a run. What a tool writes into it is stored, so
+that a new host can restore it. Unlike pickle, decoding imports no module and calls no function that the data names.
 
 None, booleans, integers, finite floats and strings are stored as they are. Any other value has one of these forms:
 
@@ -51,7 +52,7 @@ class Encoder:
         self._numbers: dict[int, int] = {}  # by the id of each encoded object: its N for {"same": N}
 
     def value(self, node: Node, depth: int = 0) -> Any:
-        """Returns the JSON for a value, or raises Unstorable."""
+        """Returns the JSON for a value, or raises Unstorable. `node` is a snapshot: the value, and its parts."""
         value = node.value
         if is_scalar(value):
             return _encode_scalar(value)
@@ -117,6 +118,7 @@ class Decoder:
         if not is_transparent(cls):
             raise Unstorable(f"a {cls.__name__} is not data")
         made = self._allocate(cls, parts, maxlen)
+        # A tuple has its items already, and a frozenset its members. They can still lack the attributes of a subclass.
         has_its_contents = isinstance(made, tuple | frozenset)
         for kind, name, value in parts:
             if not (has_its_contents and kind in ("item", "member")):

@@ -20,7 +20,7 @@ Racer = asyncio.Future[Any]
 """The task or future of one branch of a race."""
 
 racers_around: ContextVar[tuple[Racer, ...]] = ContextVar("runlog_racers", default=())
-"""The branches in which the caller runs, and the tasks that wait for their races."""
+"""The race branches in which the caller runs, the outermost first. It also has the task that waits for each race."""
 
 
 class OpenInbox:

@@ -14,7 +14,8 @@ parts by their indexes in the list, so equal parts share an entry. Its fields:
 
 For example, a list of models that all lack `note` has the description [{"unset": ["note"]}, {"each": 0}].
 
-The keys of a mapping are user data, and lists of runs show the description. So `members` has only their hashes.
+The keys of a mapping are user data, and lists of runs show the description. So for a mapping, `members` has the hashes
+of the keys instead of names.
 """
 
 import dataclasses
@@ -103,7 +104,10 @@ def _mark_unset(part: Any, unset: object, field_names: Collection[str]) -> None:
 
 
 def _index_for_field(entry: JsonObject, names: list[str]) -> Any:
-    """The sender may have used a model or a mapping. So the entry can have a field under each name, or its hash."""
+    """Returns the index of the entry that describes a field. `names` has the field's name and its aliases.
+
+    The sender may have used a model or a mapping. So `members` can have any of these names, or its hash.
+    """
     index_by_field = object_in(entry, "members")
     for name in names:
         for key in (name, _hash_of(name)):

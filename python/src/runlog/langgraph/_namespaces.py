@@ -29,7 +29,7 @@ def node_namespace(details: dict[str, Any]) -> str | None:
 def node_names(namespace: str) -> list[str]:
     """Returns the names of the graph nodes in a namespace, the outermost first.
 
-    It skips LangGraph's numeric counters.
+    For `outer:ID|1|inner:ID`, they are `outer` and `inner`. A number is a counter of LangGraph, and not a node.
     """
     return [part.partition(":")[0] for part in namespace.split("|") if part and not part.isdigit()]
 

@@ -28,7 +28,11 @@ from ._messages_to_ag_ui import VisibleMessage
 
 
 def removed_by(value: Any, before: Collection[Key], written: Collection[Key]) -> set[Key]:
-    """Returns the messages of `before` that a written value removes, and does not add again."""
+    """Returns the messages that a node removes by writing `value` to its state, and does not add again.
+
+    `before` has the keys of the messages in the state, and `written` those of the messages in `value`. A key is a
+    message's id, or Python's `id()` of a message without one.
+    """
     removed_ids = {item.id for item in items_in(value) if isinstance(item, RemoveMessage)}
     replaces_all = REMOVE_ALL_MESSAGES in removed_ids or isinstance(value, Overwrite)
     return {key for key in before if (replaces_all or key in removed_ids) and key not in written}
@@ -42,10 +46,11 @@ def retracted(before: dict[Key, VisibleMessage], removed: set[Key]) -> list[Key]
     kept, rest = keys[:first_removed], keys[first_removed:]
 
     removes_only_end = first_removed >= turn_start and removed == set(rest)
+    # A write that keeps nothing but system messages resets the chat. That blocks no reply, so it is not case 1.
     clears_history = all(before[key].role == "system" for key in kept)
-    if removes_only_end and not clears_history:
+    if removes_only_end and not clears_history:  # case 1
         return rest
-    if keys[turn_start] in removed:
+    if keys[turn_start] in removed:  # case 2 needs the user message to stay
         return []
     return [key for key in keys[turn_start:] if key in removed and is_text(before[key])]
 

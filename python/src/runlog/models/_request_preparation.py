@@ -24,7 +24,7 @@ class PreparedRequest(NamedTuple):
     """The result of `prepare_request`."""
 
     to_send: Any
-    """A request of httpx or httpx2."""
+    """A request of httpx, or of the package httpx2, which some SDKs use instead."""
     parsed: ModelRequest | None
     """None if the request calls no model, and so passes through."""
 
@@ -50,8 +50,8 @@ def prepare_request(run: Run[Any], request: Any, content: bytes) -> PreparedRequ
 def is_poll_without_step(run: Run[Any], request: Any, parsed: ModelRequest) -> bool:
     """Returns whether a request is a poll that is first sent without a step of its own.
 
-    That is so inside another step, whose retries would otherwise replay the stored "in_progress" forever. If the poll
-    finds the response finished, it is sent again as a step.
+    That is so for a poll inside another step. If it were stored, a retry of that step would replay "in_progress"
+    forever. If the poll finds the response finished, it is sent again as a step.
     """
     if not parsed.polled_response or parsed.polled_response.get("hasEnded"):
         return False

@@ -8,12 +8,13 @@ import re
 from .._steps._execution import Execution
 from .._warnings import warn_once
 
-# The name of a step in which a transport or a framework adapter has called a model.
+# The name of a step in which a transport or a framework adapter has called a model. It is like `model#1` or
+# `chat#1/model:0a1b2c3d:4e5f6a7b:8c9d0e1f#1`, or like `%graph#1` for LangGraph.
 _MODEL_STEP = re.compile(r"(^|/)(model(:[0-9a-f]{8})*#|%graph)")
 
 
 class TransportUse:
-    """Whether any transport of a run was used. A program can have more of them than each run needs."""
+    """Tracks whether any transport of a run was used. One is enough, because a run may not need all of them."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution

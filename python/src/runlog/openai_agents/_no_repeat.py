@@ -23,7 +23,7 @@ async def checked_names(no_repeat: Collection[str | FunctionTool], agent: Agent[
     objects = reachable(agent)
     unknown = {name for name in no_repeat if isinstance(name, str)} - _tool_names_in(objects)
     for reached_agent in _agents_in(objects):
-        check_protection(reached_agent.tools, names)
+        check_protection(reached_agent.tools, names)  # raises for a named tool that is not a function tool
         # Listing the tools of an MCP server needs a request, so do it only while a name is still unknown.
         if unknown and reached_agent.mcp_servers:
             unknown -= await _mcp_tool_names(reached_agent, context)

@@ -44,7 +44,7 @@ class SetLoopDetector:
 def _randomized_iterators_of(task: asyncio.Task[Any]) -> Iterator[Any]:
     """Yields the iterators in the user's code over sets whose order depends on the process."""
     for coroutine in coroutines_of(task):
-        is_users_code = bool(line_of_frame(coroutine.cr_frame))
+        is_users_code = bool(line_of_frame(coroutine.cr_frame))  # the line is "" for a frame of a library
         if not is_users_code:
             continue
         for value in _values_in_frame_of(coroutine):
@@ -54,6 +54,7 @@ def _randomized_iterators_of(task: asyncio.Task[Any]) -> Iterator[Any]:
 
 def _values_in_frame_of(coroutine: Any) -> list[Any]:
     """The garbage collector lists what a frame refers to, including the hidden iterator of a `for` loop."""
+    # From Python 3.11 on, the coroutine itself holds the values of its frame.
     values = gc.get_referents(coroutine if sys.version_info >= (3, 11) else coroutine.cr_frame)
     wrapping_iterators = [value for value in values if isinstance(value, enumerate | zip | map | filter)]
     return values + gc.get_referents(*wrapping_iterators)

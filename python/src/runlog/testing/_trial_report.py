@@ -105,6 +105,7 @@ class _RunReporter:
 
     async def report(self, run: JsonObject) -> RunReport:
         """Takes an entry of the list of runs."""
+        # A probe observes one run on one host. The last one has seen how the agent has ended.
         probes = [probe for probe in self._trial.probes if probe.held_run.run_id == run["runId"]]
         error = await self._read_error(run)
         exception = probes[-1].error if probes else None
@@ -162,6 +163,7 @@ class _RunReporter:
         visible = {name: message.get(name) for name in ("role", "name", "content", "error")}
         visible |= {name: metadata.get(name) for name in ("failed", "interrupted", "denied")}
         visible["calls"] = [call["function"] for call in message.get("toolCalls") or ()]
+        # For a tool result: the name and the arguments of its call.
         visible["answers"] = self._function_by_call_id.get(message.get("toolCallId", ""))
         return {name: value for name, value in visible.items() if value}
 
