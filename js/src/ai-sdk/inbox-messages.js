@@ -19,7 +19,7 @@ import { defined } from "./ui-message-parts.js";
 
 /**
  * If an event is a take that begins a new reply, returns the taken messages as UI messages. Otherwise returns
- * undefined.
+ * undefined. A take with only assistant messages begins no reply.
  * @param {any} event
  */
 export function takenMessagesIn(event) {
@@ -39,7 +39,8 @@ export const replyAfter = (runId, { offset, messages }) => ({ ...replyOf(runId, 
 export class TakeFinder {
   #nodes;
   /**
-   * What is known of the last run. `hasOutput` says whether the agent has had output since the last take.
+   * What is known of the last run. `after` is the offset of the last event that was read. `hasOutput` says whether the
+   * agent has had output since the last take.
    * @type {{ runId: string, after: number, hasOutput: boolean, takes: Take[] } | undefined}
    */
   #cache;
@@ -135,9 +136,9 @@ export function overlapDetector() {
 export function splitAt({ messageId }, branch, first) {
   const messages = toUIMessages(branch);
   // The reply may have no message yet. Then it belongs directly after its user message.
-  const at = messages.findIndex(({ id }, i) => id === messageId || replyIdOf(messages[i - 1]) === messageId);
-  // The index of the reply before the first take.
-  const start = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
+  const replyIndex = messages.findIndex(({ id }, i) => id === messageId || replyIdOf(messages[i - 1]) === messageId);
+  // From this message on, calls can still get results. It is the reply before the first take.
+  const firstOpenIndex = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
   const idsWithResult = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
   // `toUIMessages` shows a call without a result as failed if a user message follows it. Undo that, because in an open
   // run the result can still come.
@@ -146,9 +147,9 @@ export function splitAt({ messageId }, branch, first) {
       ? defined({ ...part, state: "input-available", errorText: undefined })
       : part;
   return {
-    before: (at < 0 ? messages : messages.slice(0, at)).map((message, i) =>
-      i < start ? message : { ...message, parts: message.parts.map(reopened) },
+    before: (replyIndex < 0 ? messages : messages.slice(0, replyIndex)).map((message, i) =>
+      i < firstOpenIndex ? message : { ...message, parts: message.parts.map(reopened) },
     ),
-    after: at < 0 ? [] : messages.slice(at).filter(({ role }) => role !== "assistant"),
+    after: replyIndex < 0 ? [] : messages.slice(replyIndex).filter(({ role }) => role !== "assistant"),
   };
 }

@@ -16,13 +16,14 @@ import { abortWith } from "../platform/abort-signals.js";
  */
 export async function unlessDown(nodes, threadId, { waitMs, signal }, work) {
   const ms = timeoutOf("waitMs", waitMs);
-  const over = new AbortController();
-  const unfollow = abortWith(signal, over);
+  const waitEnded = new AbortController();
+  const unfollow = abortWith(signal, waitEnded);
   try {
-    const result = unlessAborted(work(over.signal), over.signal);
+    const result = unlessAborted(work(waitEnded.signal), waitEnded.signal);
+    // In each round, the work gets the first half of `waitMs`. Then runlog gets the second half to respond to the read.
     while (ms !== undefined && !(await settlesWithin(result, ms / 2))) {
       const read = nodes.json(threadPath(threadId, "?messages=false&consistency=linearizable&limit=1"), {
-        signal: over.signal,
+        signal: waitEnded.signal,
         patienceMs: Infinity,
       });
       if (!(await settlesWithin(Promise.race([read, result]), ms / 2)))
@@ -31,6 +32,6 @@ export async function unlessDown(nodes, threadId, { waitMs, signal }, work) {
     return await result;
   } finally {
     unfollow();
-    over.abort();
+    waitEnded.abort();
   }
 }

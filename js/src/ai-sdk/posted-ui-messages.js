@@ -42,11 +42,13 @@ export function checked(messages) {
 }
 
 /**
- * Returns the messages of a request, each with a usable id. A table can number its rows, so numbers become strings. By
- * default the SDK saves each reply with the id "", so such a reply gets an id derived from the message before it.
+ * Returns the messages of a request, each with a usable id. The request has earlier `messages`, which an app can have
+ * loaded from its own table, or one new `message`, or both. Two kinds of ids are replaced:
+ * - A table can number its rows. A number becomes a string.
+ * - By default the SDK saves each reply with the id "". Such a reply gets an id derived from the message before it.
  *
- * For example, the ids 7, "" become "7", "7-answer". If that reply is also posted as `message`, it directly follows its
- * own row (`repeatsRow`), and gets the same id.
+ * For example, the ids 7, "" become "7", "7-answer". The last reply of `messages` can be posted again as `message`
+ * (`repeatsRow`). Both copies then get the same id.
  * @param {any} posted
  */
 export function messagesOf(posted) {

@@ -20,8 +20,8 @@ function withoutRole(part) {
 }
 
 /**
- * Removes the item ids from a reply without reasoning, because they are invalid without it. In a run from before
- * cluster level 14, a summary removes all older reasoning.
+ * Removes the item ids from a reply that has no reasoning, because OpenAI accepts them only with it. Use it if a
+ * summary has removed the older reasoning, as summaries do in runs from before cluster level 14.
  * @param {{ role: string, content: any[] }} message
  */
 export function withoutLooseIds(message) {

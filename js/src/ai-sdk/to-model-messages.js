@@ -32,6 +32,7 @@ export async function toModelMessages(history, options) {
   }
   const lacksReasoning = hasLostReasoning(logged);
   const messages = prompt.messages().map(withoutRoleOptions);
+  // OpenAI rejects the item ids of a reply whose reasoning is missing, so `withoutLooseIds` removes them.
   return lacksReasoning ? messages.map(withoutLooseIds) : messages;
 }
 

@@ -25,7 +25,8 @@ export const isLasting = (failure) => !isTransient(failure) && (failure.status ?
 export const hasUnknownOutcome = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
 
 /**
- * Returns the error of an attempt that has got no response from runlog.
+ * Returns the error of an attempt that has got no response from runlog. The cause is a `ForeignAnswer` if something
+ * else has responded, such as a proxy.
  * @param {string} url
  * @param {unknown} cause
  */

@@ -28,7 +28,7 @@ export function postAppends(nodes, appends) {
     for await (const lines of response.body ? lineGroups(response.body) : []) {
       for (const line of lines) {
         const result = JSON.parse(line || "{}"); // an empty line is a heartbeat
-        const isConfirmed = result.tail !== undefined;
+        const isConfirmed = result.tail !== undefined; // only a success has the run's new `tail`
         appends[result.id]?.settle(isConfirmed ? result : undefined);
       }
     }

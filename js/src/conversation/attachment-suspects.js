@@ -18,8 +18,8 @@ export function mostLikelyOf(suspects, messages) {
   const signs = [
     isQuoted,
     isFailedDownload,
-    ({ file }) => !file.isAccepted,
-    ({ file }) => !file.anyModelHasReplied,
+    ({ file }) => !file.isAccepted, // no whole run of this model has worked with it
+    ({ file }) => !file.anyModelHasReplied, // not even a single call of any model has
     (suspect) => isAtNamedIndex(suspect, messages),
   ];
   let likely = suspects;

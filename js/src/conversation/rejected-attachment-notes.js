@@ -33,6 +33,7 @@ export function withNotes(prompt, messages, rejected) {
  */
 function findOriginals(prompt, messages, rejected) {
   const attachments = messages.flatMap(attachmentsOf);
+  // A sample is a fingerprint of an attachment's content. It is set to "" here when the attachment is matched.
   const unmatchedSamples = attachments.map(sampleOf);
   /** @type {Map<Json, Json | undefined>} */
   const originals = new Map();
@@ -57,8 +58,8 @@ function findOriginals(prompt, messages, rejected) {
 }
 
 /**
- * Finds a user message of the conversation in a host's prompt by its text, or else by its position. It never returns
- * the prompt's last user message, and it returns `{}` if it finds none.
+ * Finds a user message of the conversation in a host's prompt by its text, or else by its position. It returns `{}` if
+ * it finds none. It never returns the prompt's last user message, so a guess cannot remove the newest attachments.
  * @param {Json} message
  * @param {Json[]} conversation
  * @param {Json[]} prompt

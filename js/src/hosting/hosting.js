@@ -28,19 +28,25 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
   const agentResult = (async () => agent())();
   // `halted` aborts when no step may begin. An agent that catches all errors might then never end.
   const resultUnlessHalted = unlessAborted(agentResult, steps.halted);
+  // The agent's result is wanted if this run is the child of a caller, or if the option `result` is set.
   const wantsResult = Boolean(heldRun.claim?.callerRunId || options.result);
   try {
+    // Did the agent return a plain value, and not events? Some values could be both, such as an empty array. Such a
+    // value is a result only if one is wanted. Without `hasAgent`, the program has passed events instead of a function.
     const hasReturnedValue = await resultUnlessHalted.then(
       (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
       () => false,
     );
     heldRun.signal.throwIfAborted();
-    if (hasReturnedValue) void steps.ready(); // sets `used`, because an agent may return before its first step
+    // An agent that returns a value without having called a step ends like one with steps. `ready` sets `steps.used`.
+    if (hasReturnedValue) void steps.ready();
     if (steps.used) return await endRunWithSteps(heldRun, steps, resultUnlessHalted, options.result);
   } catch (error) {
-    steps.forbid();
+    steps.forbid(); // rejects all further steps
     closeUnreadSource(agentResult);
-    return leaveRun(nodes, heldRun, error, steps.used ? steps.functionsReturned() : agentResult);
+    // Settles when the agent's code can have no further effect.
+    const codeEnded = steps.used ? steps.functionsReturned() : agentResult;
+    return leaveRun(nodes, heldRun, error, codeEnded);
   }
 
   switchToEvents(steps, resultUnlessHalted);

@@ -65,7 +65,8 @@ export class ServeLoop {
     this.#leaseRenewer = log._leases.upkeep();
     this.#slots = new ConcurrencySlots(options.concurrency, {
       onFree: () => this.#heartbeats?.abort(),
-      // A run needs its slot back, but the open claim has reserved all free ones. `hurry` ends that claim early.
+      // A run gives up its slot while it waits for children. When it needs one again, the open claim can have reserved
+      // all free slots. `hurry` ends that claim early.
       onLack: () => claims.hurry?.(),
     });
   }

@@ -57,6 +57,8 @@ export class Clock {
     this.#skippedBefore = skippedMs;
     this.#skew = now === undefined ? 0 : now - Date.now();
     if (clock !== undefined) this.#nodesAheadMs = clock - Date.now();
+    // The reading can be `ageMs` old, so the stamp has the largest possible skew, while `#skew` is the smallest. A wait
+    // that `fromRecord` converts with the two then ends rather late than early.
     if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.max(ageMs, 0)), leaps };
   }
 
@@ -114,8 +116,11 @@ export class Clock {
   }
 
   /**
-   * Converts the `until` that any host has stored to this clock. The time of the log may have jumped forward since
-   * then, which would end the wait too early. So up to the size of such leaps, it trusts the clocks of the hosts.
+   * Converts the `until` that any host has stored to this clock.
+   *
+   * For example, this clock is 3 s behind that of the host that has stored it. `shift` is then -3 s, and is added to
+   * `until`. But `shift` is also -3 s if both clocks agree, and the time of the log has leaped 3 s since. Adding it
+   * would then end the wait too early. So a negative `shift` counts only as far as leaps do not explain it.
    * @param {number} until
    * @param {Stamp | undefined} stamp
    */
@@ -137,7 +142,8 @@ export class Clock {
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
-    // How far the nodes are ahead of the wall clock. If a node has not said so, only the test clock counts.
+    // How far the nodes are ahead of the wall clock. If a node has not said so, only the test clock counts. `fromWall`
+    // adds what has happened since the reading: the skips of tests, and changes of the wall clock.
     const shiftMs = this.#nodesAheadMs === undefined ? this.#skipped : this.fromWall(this.#nodesAheadMs);
     const converted = new Date(Date.parse(expiresAt ?? "") + shiftMs);
     // A small shift may only be latency. A missing or invalid `expiresAt` is returned as it is.

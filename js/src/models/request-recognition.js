@@ -30,7 +30,7 @@ export const formatNamed = (name) =>
   /** @type {import("./api-format.js").Format} */ (formats.find((format) => format.name === name));
 
 /** The APIs of Bedrock that runlog cannot read. They have a format of their own, or binary streams. */
-const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
+const unsupportedPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
 
 /**
  * Finds the model in a path such as `/models/NAME:generateContent`. Of an ARN of Bedrock, only the last part counts.
@@ -61,7 +61,7 @@ export async function readRequest(input, init) {
   const { url, format } = addressOf(input);
   const given = init?.body ?? undefined;
   if (!url || !isPost(input, init) || given instanceof FormData) return { init };
-  if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
+  if (!format) return { init, isUnread: unsupportedPath.test(url.pathname) };
 
   const bytes = typeof given === "string" ? given : await readBytes(input, given);
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);

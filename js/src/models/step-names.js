@@ -27,13 +27,15 @@ export function digestsOf({ format, url, body, text, streams }) {
   return Promise.all([
     userMessageDigestOf({ format, body, streams }),
     shortDigestWith([url.pathname, body.model], shape),
+    // Equal lengths mean that the request has no times. C then equals D, and is not computed again.
     timeless.length === whole.length ? exact : shortDigestWith([url.host], timeless),
     exact,
   ]);
 }
 
 /**
- * Returns the coarsest digest. In `inputsOf`, an entry with `calls` is a reply, and one with `asks` a user message.
+ * Returns the digest A. `inputsOf` lists the conversation of a request: an entry with `calls` is a reply of the model,
+ * one with `asks` is a user message, and any other one is a tool result.
  * @param {Pick<ModelRequest, "format" | "body" | "streams">} request
  */
 export function userMessageDigestOf({ format, body, streams }) {

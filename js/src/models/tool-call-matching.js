@@ -3,6 +3,10 @@
 //
 // No call must get a wrong result. So an ambiguous invocation becomes a standalone step, whose result is not part of
 // the conversation. In a replay, the choice of the earlier host stays.
+//
+// A scope (the agent, or the function of one step) *expects* the tool calls of the replies that it has got, until they
+// are matched. A call has an `id` in the conversation, and can have another one, `sentId`, that the library knows. A
+// call is *silent* if its reply stays out of the conversation.
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 import { warnOnce } from "../warnings.js";
@@ -54,8 +58,8 @@ export function matchCallOfThisRun(caller, invocation) {
 }
 
 /**
- * Returns the id of an invocation if the run knows it, but this scope (the agent, or the function of one step) does not
- * expect it. The call is then of another scope, or was matched before.
+ * Returns the id of an invocation if the run knows it, but this scope does not expect it. The call is then of another
+ * scope, or was matched before.
  * @param {Caller} caller
  * @param {Invocation} invocation
  */
@@ -81,8 +85,11 @@ const gotResultFromRequest = ({ steps, scope }, id) =>
  */
 function findCandidates(scope, { name, args, id }, unexpectedId) {
   const expected = expectedCallsOf(scope);
+  // The model call can have been in another scope, for example inside a step that has returned the reply. Its id then
+  // decides, unless this scope has matched that id already, or is itself inside a tool.
   const trustsUnexpectedId = unexpectedId !== undefined && !expected.hasBegun(unexpectedId) && !isInTool(scope);
   if (trustsUnexpectedId) {
+    // This scope lacks the reply, so the call gets an empty one.
     const call = { id: unexpectedId, name, args, isSilent: false, reply: { deliveredAt: 0, calls: [] } };
     return { calls: [call], isCertain: true };
   }
@@ -127,7 +134,7 @@ const preferredCall = (scope, calls) =>
 function recordedOutcome(scope, call, invocation) {
   const wasMatched = isRecorded(scope, stepNameOf(call));
   const wasAmbiguous = isRecorded(scope, ambiguousStepOf(invocation));
-  if (wasMatched && wasAmbiguous) return undefined;
+  if (wasMatched && wasAmbiguous) return undefined; // the records do not show which of the two this invocation was
   if (wasMatched) return "matched";
   if (wasAmbiguous) return "ambiguous";
   // An older version of this package found no match here, and ran a standalone step.

@@ -2,6 +2,9 @@
 // next request to the model. So this file tracks the tool calls of a run, and pairs the results in each request with
 // them. That also serves a durable tool that could not tell which call it serves.
 //
+// A call is *paired* once a request has had its result. It can have a result before that, from an earlier host. A
+// *silent* request, such as that of a guardrail, stays out of the conversation, and so do the tool calls of its reply.
+//
 // tool-result-matching.js finds the call of one result, and tool-result-storing.js stores the result.
 import { shortIdOf } from "../conversation/call-ids.js";
 import { canonicalJson } from "../json.js";
@@ -43,16 +46,17 @@ class ResultPairing {
    * Tracks the calls of a reply that the library gets.
    * @param {ModelRequest} request
    * @param {Reply} reply
-   * @param {{ resultsDigest?: string, isReplayed: boolean }} origin
+   * @param {{ resultsDigest?: string, isReplayed: boolean }} origin `resultsDigest` is the digest of the request's
+   *   tool results. `isReplayed` says that the reply comes from a step record
    */
   expect(request, reply, { resultsDigest, isReplayed }) {
     for (const call of this.#callsIn(request, reply, isReplayed)) {
       const tracked = this.#track(call);
       tracked.resultsDigest = resultsDigest;
-      tracked.isDelivered = true;
+      tracked.isDelivered = true; // the library has got the call on this host
       if (isSilentCall(call)) continue;
       this.callsWithoutResult.add(call.id);
-      // A new call can reuse the id of a finished one. Forget which scope ran the tool of that one.
+      // A new call can reuse the id of a finished one. So forget the scope in which a durable tool ran for that id.
       const isNew = tracked === call;
       if (isNew) this.#steps.toolPlaces.delete(call.id);
     }
@@ -82,7 +86,7 @@ class ResultPairing {
       const loggedId = (await shortIdOf(sent.id)) ?? sent.id;
       const call = findCallOfResult([...this.#calls.values()], sent, loggedId, sender);
       if (!call) continue;
-      // A silent request, such as that of a guardrail, can have an invented result for a call of the conversation.
+      // A silent request can have an invented result for a call of the conversation.
       if (sender.isSilent && !isSilentCall(call)) continue;
       if (await storeResult(this.#steps, call, sent)) pairedIds.push(call.id);
     }
@@ -99,6 +103,10 @@ class ResultPairing {
     return results.filter(({ id, isNewest }) => isNewest || unpairedIds.has(id));
   }
 
+  /**
+   * Tracks the calls in the replies that earlier hosts have stored. This host does not get a reply from inside a
+   * finished step, because it skips that step's function. A later request can still have the results of its calls.
+   */
   #trackCallsOfSkippedSteps() {
     this.#tracksSkippedSteps = true;
     const calls = earlierReplies(this.#steps)
@@ -113,7 +121,10 @@ class ResultPairing {
     }
   }
 
-  /** Tracks their open calls only if this run resumes an interrupt. Other runs send only placeholders for them. */
+  /**
+   * Tracks the calls that earlier runs have left without a result, but only if this run resumes an interrupt. The
+   * requests of other runs have only placeholders for these results.
+   */
   async #trackCallsOfEarlierRuns() {
     const calls = await earlierCallsOf(this.#steps);
     if (calls.length === 0) return;

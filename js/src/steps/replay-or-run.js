@@ -33,7 +33,7 @@ export class StepPerformer {
   #runner;
   #waitSteps;
 
-  /** @param {Parts} parts */
+  /** @param {Parts} parts the objects that all steps of a run share, such as its journal and its queue of appends */
   constructor(parts) {
     this.#parts = parts;
     this.#runner = new StepRunner(parts);
@@ -65,6 +65,7 @@ export class StepPerformer {
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#inheritOutcome(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
+    // A step has either a function, or a time, message or child that it waits for (`awaited`).
     if (!awaited) return this.#runner.perform(task, start);
     const record = await drainGate.admit(task, () => this.#waitSteps.perform(task, awaited, start));
     return outcomeOf(record, task);
@@ -92,7 +93,7 @@ export class StepPerformer {
         }
         settle(false, value);
       },
-      record.turn,
+      record.turn, // only an optional result of a retried run has it: its position among those results
     );
   }
 
@@ -111,6 +112,10 @@ export class StepPerformer {
 
   /**
    * Returns the records, the origin and the idempotency key with which a step starts.
+   *
+   * For example, run r1 has resumed an interrupt, begun a step and failed. Now r2 resumes the same interrupt, and calls
+   * that step, so `earlier` is the step of r1. The step of r2 gets the same idempotency key. If it *continues* the step
+   * of r1, it also gets its records, and r1's step is its `origin`.
    * @param {Task} task
    * @param {EarlierStep | undefined} earlier
    * @param {object} beginFields
@@ -120,14 +125,14 @@ export class StepPerformer {
     // Only tools and steps with `repeat: false` continue an earlier step. Other steps run again, but keep its key.
     const continued = callId !== undefined || !repeat ? earlier : undefined;
     const origin = originInOuterStep(scope, name) ?? continued;
-    // The idempotency key comes from the run and the name under which the step first began, so it stays the same.
-    const first = origin ?? earlier ?? { runId: firstRunOf(this.#parts.heldRun), name };
+    // The idempotency key comes from the run and the name under which the step firstStart began, so it stays the same.
+    const firstStart = origin ?? earlier ?? { runId: firstRunOf(this.#parts.heldRun), name };
     return {
       past: continued ? scope.past.continuing(name, continued) : scope.past,
       origin,
       // If an earlier host has recorded this call, its start record has these fields already.
       begin: scope.order.hasCall(name) ? {} : beginFields,
-      key: () => digest(`${first.runId}\0${first.name}`),
+      key: () => digest(`${firstStart.runId}\0${firstStart.name}`),
     };
   }
 
@@ -179,8 +184,8 @@ export class StepPerformer {
   }
 
   /**
-   * Applies the recorded changes of a framework's context object. A later step could depend on them, so the run fails
-   * if that is not possible.
+   * Applies the recorded changes of a framework's context object, which the task's `watch` tracks. A later step could
+   * depend on them, so the run fails if that is not possible.
    * @param {Task} task
    * @param {Finished} record
    */
@@ -195,7 +200,8 @@ export class StepPerformer {
 }
 
 /**
- * Older versions stored no `tookMs`, and had the tokens only inside the result.
+ * Older versions stored no `tookMs`, and had the tokens only inside the result. A record from a failed run that this
+ * one retries is excluded, because that run has counted its tokens already.
  * @param {Finished} record
  */
 const isOfOlderVersion = (record) => record.tookMs === undefined && !record.retried;

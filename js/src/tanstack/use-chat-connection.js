@@ -55,14 +55,14 @@ class Connection {
     const submitted = this.#submit(messages, data, context);
     this.#submitted.set(context.runId, submitted);
     const { runId } = await submitted;
-    const shown = { runId, stream: signal };
-    this.#lastSeenRuns.set(context.threadId, shown);
+    const lastSeen = { runId, stream: signal };
+    this.#lastSeenRuns.set(context.threadId, lastSeen);
     try {
       // `useChat` knows the run only by the id that it has chosen, so the events get that id instead of the cluster's.
       for await (const event of tailChunks(this.#log, runId, { signal }))
         yield event.type.startsWith("RUN_") ? withRunIdReplaced(event, runId, context.runId) : event;
     } finally {
-      shown.stream = undefined;
+      lastSeen.stream = undefined;
     }
   }
 
@@ -77,6 +77,7 @@ class Connection {
     this.#lastSeenRuns.delete(threadId);
     const { activeRun, runs } = await this.#log.thread(threadId);
     const { messages, interrupts } = await this.#log.history(threadId); // without replaced turns
+    // `runs` has the newest first. A skipped run never had its turn, so the frontend has seen nothing of it.
     this.#lastSeenRuns.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
     const open = interrupts.filter(({ status }) => status === "pending");
     // TanStack AI resumes the interrupts of one run
@@ -122,11 +123,12 @@ class Connection {
         metadata: { ...decision.metadata, ...askedBy(parentRunId) },
       })),
     };
-    const shown = this.#lastSeenRuns.get(threadId);
-    // The cluster is told which run the sender has seen last. A chat view does not send while it streams. So during a
-    // stream, the sender is another view of the thread, which may not have seen that run.
-    const isStreaming = shown?.stream?.aborted === false;
-    const shownRunId = isStreaming ? undefined : shown?.runId;
+    const lastSeen = this.#lastSeenRuns.get(threadId);
+    // `shownRunId` names the run that the sender has seen last. It tells the turns that the user has removed from those
+    // that other tabs have added. A chat view does not send while it streams. So during a stream, the sender is another
+    // view of the thread, which may not have seen that run.
+    const isStreaming = lastSeen?.stream?.aborted === false;
+    const shownRunId = isStreaming ? undefined : lastSeen?.runId;
     try {
       return await this.#log.submit(input, { key: runId, threadId, parentRunId, shownRunId });
     } catch (error) {

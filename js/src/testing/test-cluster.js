@@ -21,8 +21,9 @@ const advice =
  * @returns {Promise<import("../../testing.js").TestCluster>}
  */
 export async function testCluster() {
-  await needRealTimers();
+  await needRealTimers(); // with a test's fake timers, the hosts would hang
   const { url, end } = await startNode(process.env.RUNLOG_BINARY || packagedBinary() || "runlog");
+  // A skip of 0 ms only checks that requests reach the node.
   await advanceClock(url, 0).catch(async (cause) => {
     await end();
     throw new Error(
@@ -31,6 +32,7 @@ export async function testCluster() {
     );
   });
   const log = runlog(url, { fetch: directFetch });
+  // Warn if the test installs fake timers later.
   const unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
   /** @type {Promise<void> | undefined} */
   let stopped;
@@ -43,6 +45,7 @@ export async function testCluster() {
 
 /** Returns the program of a package that is installed beside this one, or in the project. */
 function packagedBinary() {
+  // `createRequire` resolves packages as seen from a file. That file need not exist.
   for (const from of [import.meta.url, join(process.cwd(), "test.js")]) {
     const require = createRequire(from);
     for (const find of [

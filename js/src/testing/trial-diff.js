@@ -3,7 +3,8 @@
 // result, transcript and interrupts), and then the side effects that the agent has reported with their idempotency
 // keys.
 //
-// In all functions, `got` is from the trial under test, and `wanted` is from the trial that `baseline` names.
+// In all functions, `got` is from the trial under test, and `wanted` is from the trial that `baseline` names. A run's
+// `who` names it in messages, and is the same in both trials. A `line` is a location in the user's code, or empty.
 import { isDeepStrictEqual } from "node:util";
 import { cut, firstChange, printed, without } from "./value-diff.js";
 /** @import { Report, RunReport } from "./trial-report.js" */
@@ -33,9 +34,9 @@ export function differenceOf(got, wanted, baseline, hasFixedKeys) {
   const text = differenceInRuns(got.runs, wanted.runs, baseline);
   const difference = text ? { text } : differenceInEffects(got, wanted, baseline, hasFixedKeys);
   if (!difference || difference.advice) return difference;
-  const divergence = wanted.runs
-    .map((run) => divergenceOf(got.runs.find(({ who }) => who === run.who) ?? run, run, baseline))
-    .find(Boolean);
+  // The difference comes without advice. So explain it by the first step at which a run has diverged, if there is one.
+  const counterpartOf = (/** @type {RunReport} */ run) => got.runs.find(({ who }) => who === run.who) ?? run;
+  const divergence = wanted.runs.map((run) => divergenceOf(counterpartOf(run), run, baseline)).find(Boolean);
   return divergence ? { text: `${difference.text}\n${divergence}` } : difference;
 }
 
@@ -157,12 +158,12 @@ function differenceInInterrupts(got, wanted, baseline) {
 /** @type {typeof differenceOf} */
 function differenceInEffects(got, wanted, baseline, hasFixedKeys) {
   for (const name of new Set([...wanted.effects.names, ...got.effects.names])) {
-    const [keys, others] = [keysIn(got, name), keysIn(wanted, name)];
-    const repeat = keys.length > others.length ? got.effects.explainRepeat(name) : undefined;
-    if (keys.length !== others.length)
+    const [gotKeys, wantedKeys] = [keysIn(got, name), keysIn(wanted, name)];
+    const repeat = gotKeys.length > wantedKeys.length ? got.effects.explainRepeat(name) : undefined;
+    if (gotKeys.length !== wantedKeys.length)
       return { text: countDifference(name, got, wanted, baseline, repeat?.line), advice: repeat?.advice };
-    const [key] = without(keys, others);
-    const [other] = without(others, keys);
+    const [key] = without(gotKeys, wantedKeys);
+    const [other] = without(wantedKeys, gotKeys);
     if (key !== undefined && hasFixedKeys(name))
       return {
         text: `The effect "${name}"${got.effects.lineOf(name)} has the key ${printed(key)}, but ${printed(other)} ${baseline}.`,
@@ -178,8 +179,8 @@ function differenceInEffects(got, wanted, baseline, hasFixedKeys) {
  * @param {string} baseline
  */
 function countDifference(name, got, wanted, baseline, line = got.effects.lineOf(name) ?? wanted.effects.lineOf(name)) {
-  const [times, others] = [got, wanted]
+  const [gotTimes, wantedTimes] = [got, wanted]
     .map(({ effects }) => effects.keysOf(name).length)
     .map((count) => `${count} time${count === 1 ? "" : "s"}`);
-  return `The effect "${name}"${line} happens ${times}, but ${others} ${baseline}.`;
+  return `The effect "${name}"${line} happens ${gotTimes}, but ${wantedTimes} ${baseline}.`;
 }

@@ -39,7 +39,7 @@ def prompt_mark_of(execution: Execution, prompt: object, model: str | None) -> J
 
 
 async def read_rejected(execution: Execution, messages: list[JsonObject], model: str | None) -> RejectedMessages:
-    """Returns the earlier messages with attachments that a model has rejected. Without a name, all models count."""
+    """Returns the earlier messages with attachments that `model` has rejected. If it is None, all models count."""
     if model:
         execution.expected_models.add(model)
     current_turn = _newest_user_index(messages)
@@ -49,7 +49,7 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
         earlier = execution.singleton(EarlierRecords)
         verdicts = Verdicts(messages, attachments)
         for run in await read_relevant_runs(earlier, messages, attachments, model, current_turn):
-            verdicts.judge(run)
+            verdicts.judge(run)  # sets or clears the `rejection` of each attachment
     # Warn only until a run has succeeded with the placeholder.
     if any(attachment.rejection and attachment.rejection.successes == 0 for attachment in attachments):
         run_id = execution.held_run.run_id

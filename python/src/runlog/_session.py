@@ -1,6 +1,9 @@
 """The state of a client that belongs to one process: its connections, its names and its runs.
 
 No other process may share them. So a client gets a new session after a fork or a pickle.
+
+A serverless host has a *handler*, which the cluster calls with a webhook (a *wake*) when runs are ready. Each such call
+is an *invocation*. It can have its own event loop, so it gets its own session, too.
 """
 
 import asyncio
@@ -39,6 +42,7 @@ class Settings:
 
     def for_copy(self) -> "Settings":
         """Returns the settings for another process. A holder that the program has named gets a random ending."""
+        # A holder is the name of a host in its leases. It is cut, because an id has at most 256 bytes.
         return replace(self, holder=self.holder and f"{self.holder[:240]}-{uuid.uuid4().hex[:12]}")
 
 
@@ -53,11 +57,12 @@ class Session:
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.test_clock = TestClockFollower(self.nodes)
         self.wakes = WakeVerifier()
+        # `Client.append` sends one append at a time to each run. By default, each gets a new producer epoch.
         self.producer_epochs = itertools.count(1)
         self.append_locks = KeyedLock()
         self._of_thread = threading.local()
         self._pid = os.getpid()
-        self._in_forks: dict[int, Session] = {}
+        self._in_forks: dict[int, Session] = {}  # by process id
         self._invocations: dict[Session, asyncio.AbstractEventLoop] = {}
         self._is_stopped = self._is_closed = False
 
@@ -89,9 +94,10 @@ class Session:
         return self._in_forks.get(pid) or self._in_forks.setdefault(pid, Session(self.settings.for_copy()))
 
     def reopened(self) -> "Session":
-        """Returns the session that the client keeps from now on.
+        """Returns the session that the client keeps when `async with` enters it, possibly after a close.
 
-        If that of this process is closed, a new one follows it.
+        A closed session is replaced with a new one. After a fork, the client keeps the parent's session, and finds its
+        own with `in_this_process`. So there the new session goes into `_in_forks`, and the result is `self`.
         """
         current = self.in_this_process()
         if not current._is_closed:
@@ -103,7 +109,7 @@ class Session:
 
     @asynccontextmanager
     async def invocation(self) -> AsyncIterator["Session"]:
-        """Yields a session for the caller's event loop, whose drain affects no other one. Nothing of it stays open."""
+        """Yields a new session for one invocation, and closes it afterwards. Its drain affects no other session."""
         if self._is_stopped:
             raise RunlogError("closed", "the client was drained or closed")
         invocation = Session(self.settings)
@@ -118,7 +124,11 @@ class Session:
             await invocation.close()
 
     def works_on(self, run_id: str, epoch: int) -> bool:
-        """Like `Leases.works_on`, with all invocations. An expired lease makes the cluster wake this process again."""
+        """Returns whether this session or one of its invocations still renews a lease, even an expired one.
+
+        When a lease expires, the cluster can wake this process again. The new invocation must then learn that an older
+        one still works on the run.
+        """
         return any(session.leases.works_on(run_id, epoch) for session in [self, *self._invocations])
 
     async def close(self) -> None:
@@ -130,12 +140,13 @@ class Session:
             await self.appends.close()
             await self.nodes.close()
 
-    async def stop(self, stop: Callable[[Leases], Coroutine[None, None, None]]) -> None:
+    async def stop(self, stop_leases: Callable[[Leases], Coroutine[None, None, None]]) -> None:
         """Drains or closes the leases of this session and of its invocations."""
         self._is_stopped = True
         tasks = [
-            asyncio.create_task(in_loop(loop, stop(session.leases))) for session, loop in [*self._invocations.items()]
+            asyncio.create_task(in_loop(loop, stop_leases(session.leases)))
+            for session, loop in [*self._invocations.items()]
         ]
-        await stop(self.leases)
+        await stop_leases(self.leases)
         if tasks:
             await asyncio.wait(tasks)  # the end of an invocation's event loop cancels its task

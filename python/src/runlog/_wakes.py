@@ -75,7 +75,11 @@ class Wake:
         return True
 
     def check_runs(self, agent: str | None, prefix: str) -> None:
-        """Rejects the wake of a subscription whose runs the handler would never get."""
+        """Rejects a wake that is about runs which the handler would never get.
+
+        Wakes come from a subscription, whose field `ready` selects runs by their agent and a prefix. The handler serves
+        `agent` and `prefix`. Two prefixes have runs in common only if one begins with the other.
+        """
         if (ready := json.loads(self.body).get("ready")) is None:
             raise Refusal(400, "the subscription watches streams. Give it the field `ready`")
         subscribed_prefix = ready.get("prefix", "")

@@ -44,6 +44,7 @@ async def sync_runs(nodes: Nodes, selection: Query, offset: int | None) -> Async
             offset = None
             continue
         if not changes and next_offset > offset:
+            # The feed has advanced, but only by changes that this reader does not get. It can still store the offset.
             offset = next_offset
             yield {"change": "progress", "next": offset}
         for change in changes:
@@ -53,6 +54,7 @@ async def sync_runs(nodes: Nodes, selection: Query, offset: int | None) -> Async
 
 async def _poll(nodes: Nodes, selection: Query, offset: int) -> tuple[list[JsonObject], int]:
     """Returns the changes from an offset on, and the offset at which to continue."""
+    # With `partial`, the node responds after `wait`, even if it is still passing over changes that it leaves out.
     response = await nodes.read(
         "/v1/changes", selection, from_=offset, partial=True, retry_timeout=math.inf, wait=POLL_TIME
     )

@@ -45,7 +45,7 @@ _EXPECTED_FIELDS = {
 }
 """By route: the JSON of a success has one of these fields, in every version of runlog.
 
-Other routes may return any object.
+A route with an empty list has no JSON on success. Routes that are not listed may return any object.
 """
 _WITHOUT_CONTENT = ("runs/*/give-back", "runs/*/place", "runs/*/wait")  # they can respond to a POST with 204
 _ID_SEGMENT = re.compile("/[^/]*")

@@ -6,7 +6,8 @@ from .._tracing import traceparent_for
 from ._access import Access
 from ._http import Headers, Request
 
-PACKAGE_LEVEL = 16  # the level of the nodes that this package was released with
+# The level of the nodes that this package was released with. A level numbers the features that a cluster has.
+PACKAGE_LEVEL = 16
 
 
 class ClientHeaders:

@@ -43,6 +43,8 @@ class _Comparison(NamedTuple):
 def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = False) -> list[Change]:
     """Returns JSON that brings the object from each of its old states to the present one, or raises Unstorable.
 
+    There can be several `olds`, because parallel tools share the object, and each has begun with its own snapshot.
+
     With `whole_lists`, any change of a list sets all its items. The diff then also fits a reader whose list has another
     length.
 
@@ -86,7 +88,7 @@ def mark_as_changed(old: Node, changes: list[Change]) -> None:
         if action != "set":
             continue
         *parent_keys, last_key = map(decode_key, path)
-        # Descend to the parts of the holder. A path that the snapshot lacks leads to an empty dict.
+        # Descend to the object that has `last_key`. A path that the snapshot lacks leads to an empty dict.
         parts = old.parts or {}
         for key in parent_keys:
             parts = (parts[key].parts or {}) if key in parts else {}

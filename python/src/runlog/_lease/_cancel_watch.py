@@ -59,8 +59,8 @@ class CancelWatch:
     async def _poll(self) -> bool:
         """Sends one poll. Returns whether the next may follow at once: after a new cancel, or after a real wait."""
         began = time.monotonic()
-        # The cluster also reports a run that this client has dropped, until its lease expires. So such a run stays in
-        # `known` for a while.
+        # `known` lists the cancels that this client has heard of, so that they do not end the poll. The cluster also
+        # reports a run that this client has dropped, until its lease expires. So such a run stays there for a while.
         self._reported_at = {
             id: at for id, at in self._reported_at.items() if id in self._held_runs or began - at < POLL_TIME
         }

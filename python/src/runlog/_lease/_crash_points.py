@@ -4,7 +4,14 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Literal
 
 Moment = Literal["before", "text", "after", "stored", "waits", "end"]
-"""Where a host can die. `before` and `after` are about the function of a step."""
+"""Where a host can die.
+
+- `before` and `after`: around the function of a step. At `after`, its result is not stored yet.
+- `text`: inside the text that a step streams.
+- `stored`: after the result of a step is stored.
+- `waits`: while a step waits.
+- `end`: before the end of the run is stored.
+"""
 
 _NOTHING = nullcontext()
 

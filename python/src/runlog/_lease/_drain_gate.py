@@ -33,7 +33,8 @@ class DrainGate:
             self.steps.remove(step)
             self.on_change(step)
         if self.holds_back:
-            self._held_run.loop.call_soon(self._release_if_idle)  # a cancelled step still adds its record
+            # Not at once, because a cancelled step has yet to add its record.
+            self._held_run.loop.call_soon(self._release_if_idle)
 
     @contextlib.contextmanager
     def running(self, step: object) -> Iterator[None]:
@@ -54,8 +55,8 @@ class DrainGate:
         while not self._held_run.has_stopped:
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([self._held_run.stopped])
-        # asyncio.timeout raises TimeoutError if the task has had no cancel but its own. So the task gets another
-        # cancel.
+        # The agent can have an `asyncio.timeout` around this wait, which has expired meanwhile. It would turn the
+        # CancelledError into a TimeoutError, unless the task has had a further cancel. So the task cancels itself.
         if task := asyncio.current_task():
             task.cancel()
             await asyncio.sleep(0)

@@ -41,6 +41,8 @@ class _Job(Future[Any]):
         self._held_run, self._attempt, self._is_stopped = held_run, attempt, False
 
     def cancel(self) -> bool:
+        # A host cancels the agent's tasks when the run stops, and asyncio passes that on to the jobs that they await.
+        # A running job cannot be cancelled, but the exit need not wait for it then.
         self._is_stopped = self._held_run.has_stopped
         return super().cancel()
 

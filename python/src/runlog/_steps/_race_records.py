@@ -21,7 +21,7 @@ class StoredWinner(NamedTuple):
 
     branch: int
     dismissed_branches: list[int]
-    """The branches whose inbox steps the race has cancelled."""
+    """The losing branches whose inbox steps the race has cancelled, so that they take no messages."""
 
 
 class WinnerStep:
@@ -49,9 +49,13 @@ class WinnerStep:
 
 
 def store_losses(execution: Execution, losers: set[Racer], started_by_race: list[Racer]) -> None:
-    """Stores a `lost` record for each open step of a losing branch.
+    """Stores a `lost` record for each open step of a losing branch. A `Racer` is the task or future of a branch.
 
-    A step is `awaitable` if the program has passed in its task, because the program can still await that task.
+    For example, in a race of the steps `a` and `b`, `a` returns while `b` still runs. `a` is then the deciding step,
+    and the record is `{"lost": "b#1", "to": "a#1"}`. Only steps in the scope of the deciding step get a record.
+
+    The record also has `awaitable` if the program can still get the step's result. That is so if the program has
+    passed the branch as a task, and not as a coroutine whose task the race has started.
     """
     order = execution.scopes.order()
     deciding_step = order.last_outcome
@@ -71,8 +75,9 @@ def _reserve_name(scopes: Scopes) -> str:
     if isinstance(order, ReplayOrder):
         return ""
     name = scopes.next_name("%race")
-    # The race writes this step directly, so no order may wait for its call. After an early crash in a graph, the step
-    # can also be in the agent's order.
+    # An order lists the steps that earlier hosts have recorded, and expects this host to call them. The race writes
+    # this step directly, without a call, so it is removed from the order of its scope. `leave_to_framework` removes it
+    # from the agent's order, too. It is there if a host has died before it stored the first record of a graph.
     order.forget(name)
     scopes.leave_to_framework(name)
     return name

@@ -24,7 +24,10 @@ _MAX_KEYS = 10_000  # the most children that the cluster watches for one run
 
 
 class Abandoned(asyncio.CancelledError):
-    """The agent or the step around a wait has returned. Unlike a cancel, this is not recorded: each host repeats it."""
+    """Ends a wait because the agent, or the step around the wait, has returned without it.
+
+    Unlike a cancel, this gets no step record, because the same happens on each host.
+    """
 
 
 @dataclass(frozen=True)
@@ -105,14 +108,17 @@ class Wait:
 
 
 class OpenWaits:
-    """The waits of one run. The agent can have thousands of children, so a check of the waits does not visit each."""
+    """The waits of one run. The agent can have thousands of children, so a check of the waits does not visit each.
+
+    A *call* is the wait for a child. It is *plain* if its child runs, and it is outside all steps and frameworks.
+    """
 
     def __init__(self) -> None:
         self.by_name: dict[str, Wait] = {}
         self.running_children: dict[str, Wait] = {}
         """The calls whose children exist and are not known to have ended, by their keys."""
         # Each wait is in exactly one of these two dicts, by name.
-        self._plain_calls: dict[str, Wait] = {}  # the running calls outside all steps and frameworks
+        self._plain_calls: dict[str, Wait] = {}
         self._others: dict[str, Wait] = {}
 
     def add(self, wait: Wait) -> None:
@@ -146,7 +152,10 @@ class OpenWaits:
         return [wait for wait in self.by_name.values() if not wait.ended.done()]
 
     def representatives(self) -> list[Wait]:
-        """Like `all`, but one wait stands for all plain calls. They are alike for the decision to keep the run."""
+        """Like `all`, but with at most one plain call.
+
+        That is enough to decide whether the host keeps the run or releases it, because all plain calls are alike there.
+        """
         others = [wait for wait in self._others.values() if not wait.ended.done()]
         plain_calls = (wait for wait in reversed(self._plain_calls.values()) if not wait.ended.done())
         return [*others, *itertools.islice(plain_calls, 1)]

@@ -23,7 +23,7 @@ from .._records._exception_codec import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
 # The cluster accepts a wait of at most 400 days. For a longer wait, the run wakes up and is released again.
-_MAX_AHEAD = 399 * 86_400_000
+_MAX_AHEAD = 399 * 86_400_000  # in milliseconds
 _WRONG_CALL = ("bad_request", "invalid_event", "too_large")  # the error codes for an invalid call
 
 
@@ -61,16 +61,17 @@ class WaitRequests:
             return True
         return bool(response.get("message"))
 
-    async def watch(self, what: JsonObject, wait: float) -> JsonObject:
+    async def watch(self, conditions: JsonObject, wait: float) -> JsonObject:
         """Keeps the run, and returns as soon as a `message` is there or some of the `calls` have ended."""
-        return await self._send("POST", "/wait", what | {"waitMs": milliseconds(wait)}, wait=wait)
+        return await self._send("POST", "/wait", conditions | {"waitMs": milliseconds(wait)}, wait=wait)
 
-    async def release(self, what: JsonObject) -> None:
+    async def release(self, conditions: JsonObject) -> None:
         """Releases the run until a time, a message or the end of a child. It raises RunlogError if that fails."""
-        if "until" in what:
+        if "until" in conditions:
             clock = self._held_run.clock
-            what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
-        await self.nodes.send("POST", run_path(self._held_run.run_id, "/wait"), what, headers=self._headers)
+            until_in_log = round(min(conditions["until"], clock.now() + _MAX_AHEAD)) + clock.skew
+            conditions = conditions | {"until": until_in_log}
+        await self.nodes.send("POST", run_path(self._held_run.run_id, "/wait"), conditions, headers=self._headers)
 
     async def give_up_limit_slot(self) -> None:
         """Frees the run's slot in its concurrency limit, so that another run can begin. The API calls it a place."""

@@ -1,7 +1,7 @@
 """The entry points of the steps that wait instead of running a function: sleep, inbox, and the call of a child run.
 
-A step gets its number when its object is created. That must happen in the host's event loop, so each entry point is a
-coroutine. The base class of these steps is in `_wait_step_call.py`.
+Steps with the same name are numbered (`nap#1`, `nap#2`) when their objects are created. That must happen in the host's
+event loop, so each entry point is a coroutine. The base class of these steps is in `_wait_step_call.py`.
 """
 
 from .._api_types import JsonObject
@@ -19,7 +19,10 @@ async def sleep(execution: Execution, name: str, until: int) -> None:
 
 
 async def call_child(execution: Execution, name: str, fields: JsonObject) -> ChildResult:
-    """Runs a step that creates a child run with these fields, and waits for it unless it is deferred."""
+    """Runs a step that creates a child run with these fields, and waits for it.
+
+    It does not wait for a deferred child, which begins only after this run has ended.
+    """
     result: ChildResult = await ChildStep(execution, escape(name), fields).run()
     return result
 
@@ -29,8 +32,8 @@ async def take_inbox(
 ) -> list[JsonObject]:
     """Runs an inbox step that waits up to `wait` seconds, and returns the inputs that it takes.
 
-    `escaped` is its name after `escape`, so an integration can pass a name that no user step can have. With `listens`,
-    the step takes messages even if it seems to have lost a race.
+    `escaped` is its name after `escape`, so an integration can pass a name that no user step can have. An inbox takes
+    no messages if the agent seems to have stopped awaiting it, as after a lost race. With `listens`, it takes them.
     """
     until = execution.held_run.clock.after(wait) if wait else None
     inputs: list[JsonObject] = await InboxStep(execution, escaped, until, listens).run()

@@ -2,7 +2,8 @@
 
 An operation is a list of a name and arguments. `GraphState.apply` lists them all. The terms of this file:
 
-- A *namespace* names a graph or a node. It is empty for the outermost graph. A *task* is one execution of a node.
+- A *namespace* names a graph or a node. It is empty for the outermost graph, and `|` separates nested levels.
+- A *task* is one execution of a node.
 - A *call key* identifies a tool call across runs: `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`.
 - A *rollback* returns the state to an interrupt, because a person has changed the decision after a failed run. An
   *effect* is a tool call that had begun before the rollback, and that the graph must still learn of.
@@ -63,7 +64,7 @@ class GraphState:
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.tool_results: dict[str, StoredValue] = {}
         self.results_of_step: list[tuple[str, StoredValue]] = []
-        """The results of the outer graph's tools since its newest checkpoint, each with the namespace of its node."""
+        """The tool results of the outermost graph's current round of nodes, each with the namespace of its node."""
         self.tool_resume_values: dict[str, StoredValue] = {}
         """For each call that has paused, the resume values that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
@@ -77,7 +78,10 @@ class GraphState:
         self.taken_back_messages: dict[tuple[str, str], tuple[str, StoredValue]] = {}
         """By namespace and channel: the id of the last message before the interrupt, and the rolled-back messages."""
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
-        """By the index of a change in the history: the runs of other branches that have republished its messages."""
+        """By the index of a step record in the graph's history: the runs that have published its messages again.
+
+        A run does that if it continues the state of a failed run in another branch, which its own readers do not see.
+        """
         self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
         """The changes of runtime contexts: by run, invocation and the namespace of the graph with that context."""
         # An `ask` operation belongs to the `tool_pause` or the `writes` right before it.

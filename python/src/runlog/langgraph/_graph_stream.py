@@ -29,7 +29,10 @@ class GraphStream:
     _interrupt_metadata: JsonObject
 
     async def consume(self, parts: AsyncIterator[Any]) -> bool:
-        """Reads a stream to its end, which runs the graph. Returns whether the graph has paused."""
+        """Reads a stream to its end, which runs the graph. Returns whether the graph has paused.
+
+        Tool calls can still be running then. `finish` waits for them. After a timeout, `time_out` cancels them instead.
+        """
         is_paused = False
         try:
             with self._calls.as_current():
@@ -73,5 +76,5 @@ class GraphStream:
         self._execution.add_note({"interrupt": with_metadata(fields, self._interrupt_metadata)})
 
     def _has_run_stopped(self) -> bool:
-        """Reports whether a new step would be rejected here."""
+        """Reports whether the run, or the step around the caller, has stopped, so that no new step may begin here."""
         return bool(self._execution.open_steps.rejection(self._execution.scopes.attempt()))

@@ -80,7 +80,11 @@ def allowed_classes(graph: Pregel[Any, Any, Any, Any]) -> set[tuple[str, ...]]:
 
 
 def plain_value(value: Any) -> Any:
-    """Returns the value in a snapshot of a DeltaChannel, or in a first `update_state` of a TranscriptChannel."""
+    """Returns the value inside LangGraph's wrappers for stored values. Any other value is returned as it is.
+
+    DeltaChannel and TranscriptChannel are LangGraph's channels that do not put their whole value into each checkpoint.
+    The wrappers are the snapshot of a DeltaChannel, and the first `update_state` of a TranscriptChannel.
+    """
     if _is_a(value, "_TranscriptWrite"):
         return [entry.value for entry in value.entries]
     return value.value if _is_a(value, "_DeltaSnapshot") else value
@@ -111,7 +115,10 @@ def context_of(config: RunnableConfig) -> object:
 
 
 def renumber(config: RunnableConfig, resume_values: list[Any], first_subgraph: int) -> int:
-    """Changes a config, so that the next interrupts get these resume values, and subgraphs count from a number.
+    """Gives the config of one tool call its own counters for interrupts and subgraphs.
+
+    LangGraph numbers both for a whole node, in the node's "scratchpad", so its tool calls would share the numbers. With
+    the changed config, the call's next interrupts get `resume_values`, and its subgraphs count from `first_subgraph`.
 
     It returns the number of the first interrupt without a resume value.
     """
@@ -201,9 +208,11 @@ def continue_at_checkpoints(
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
         """Runs before a graph's first superstep. `call` is LangGraph's original method."""
+        # Some channels leave their value out of a checkpoint. Wrap them, so that each checkpoint is complete.
         loop.channels = with_whole_values(loop.channels)
         settings = loop.config["configurable"]
         if settings.get(_names.CONFIG_KEY_RESUMING):
+            # LangGraph takes the graph for resumed. Correct that if it is a new call of a subgraph.
             is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
             settings[_names.CONFIG_KEY_RESUMING] = not is_new
         if _continues_at_checkpoint(loop):
@@ -219,6 +228,7 @@ def continue_at_checkpoints(
         return call()
 
     def add_error_handlers(loop: Any, call: Callable[[], None]) -> None:
+        """Lets LangGraph add the tasks of error handlers, and gives finished ones their writes, so they do not run."""
         before = {*loop.tasks}
         call()
         loop._reapply_writes_to_succeeded_nodes({id: task for id, task in loop.tasks.items() if id not in before})
@@ -239,7 +249,8 @@ def _reuse_writes_of_finished_nodes(loop: Any) -> None:
     settings = loop.config["configurable"]
     is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
     if not settings.get("checkpoint_id") and not is_time_travel:
-        # Each subgraph gets `checkpoint_id=None`, and LangGraph 1.1 only looks for the key.
+        # With `is_replaying`, LangGraph runs finished nodes again. Version 1.1 sets it if the config has the key
+        # `checkpoint_id`, but each subgraph gets that key, with the value None.
         loop.is_replaying = False
 
 

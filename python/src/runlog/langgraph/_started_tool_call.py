@@ -29,6 +29,7 @@ class _DecisionChange(NamedTuple):
         return bool(self.interrupt_ids) and are_equal(self.old, self.new)
 
     def was_denied(self, *, repeat: bool) -> bool:
+        """Returns whether all old decisions were clear denials. Without `repeat`, a plain `false` is not enough."""
         return bool(self.interrupt_ids) and all(forbids_effect(decision, repeat=repeat) for decision in self.old)
 
     def approves_all(self) -> bool:
@@ -37,7 +38,7 @@ class _DecisionChange(NamedTuple):
 
 @dataclass
 class StartedCall:
-    """What became of a tool call. The operation `effects` stores these fields, so their names must stay."""
+    """What became of a tool call. The log stores these fields (see `GraphState.effects`), so their names must stay."""
 
     run_id: str
     name: str
@@ -45,7 +46,7 @@ class StartedCall:
     records: list[JsonObject] = field(default_factory=list)
     """Its attempts, and the records of the steps inside it."""
     answers: Decisions | None = None
-    """The decisions of the run with the last attempt, if they are known."""
+    """The decisions of the run with the last attempt, by interrupt id, if they are known."""
     call: str | None = None
     """The call key during the last attempt. Older versions have not stored it."""
     result: StoredValue | None = None
@@ -93,13 +94,15 @@ class StartedCall:
 
     def _may_repeat_after(self, change: _DecisionChange, call_key: str) -> bool:
         """Decides about a repeatable tool without a result, which does not simply get the same decisions again."""
+        # The tool's own interrupts have an id that is derived from its call key.
         if change.interrupt_ids and interrupt_id(call_key) not in change.interrupt_ids:
             return True  # a graph inside the tool has raised the interrupt, and that graph decides about its own calls
         if self.has_graph:
             return False  # the model of the graph inside the tool would make new calls
         if not change.interrupt_ids and _arguments_of(call_key) == _arguments_of(self.call):
             return True  # an ordinary retry
-        # The tool would get other arguments or decisions.
+        # The tool would get other arguments or decisions. That is allowed only if its last attempt has raised an error
+        # before any inner step, and if the person approves now.
         return self._has_failed_without_inner_steps() and change.approves_all()
 
     def _has_failed_without_inner_steps(self) -> bool:

@@ -21,7 +21,7 @@ class StreamedReply:
     message: LiveMessage
     may_stay: bool  # whether its text can stay if the run stops before its node has finished
     deltas: list[str] = field(default_factory=list)
-    graph_id: str | None = None  # the id that the message has in the graph
+    graph_id: str | None = None  # the id of the message in the graph. It is set when the model has finished
     is_output: bool = False  # whether the node has no result but this text
 
 
@@ -29,6 +29,7 @@ class StreamedReplies:
     """The replies of running nodes, by LangChain's `run_id` of their model calls. Any thread may call this."""
 
     def __init__(self, execution: Execution, lock: threading.RLock, *, has_chat: bool) -> None:
+        """`has_chat` says whether the graph's state has the channel `messages`."""
         self._execution, self._lock, self._has_chat = execution, lock, has_chat
         self._replies: dict[uuid.UUID, StreamedReply] = {}
 

@@ -60,6 +60,7 @@ class DurableCall:
         return await self.execute(self.request)
 
     def replay(self, stored: Any) -> Result:
+        """Returns a stored result instead of running the tool, and repeats the tool's writes to the graph's state."""
         result: Result = replay(stored, self.request.runtime.config)
         return result
 
@@ -90,7 +91,7 @@ class CallKeys:
         return f"{key_without_count} {counts[key_without_count]}"
 
     def release(self, call: DurableCall) -> None:
-        """Gives the key of a call to the next identical call."""
+        """Frees the key of a call that has raised, so that a retry by middleware gets the same key."""
         key_without_count = call.key.rpartition(" ")[0]
         self._counts_by_node[call.namespace][key_without_count] -= 1
 

@@ -56,12 +56,13 @@ class ExtraEvents:
         character_count = event_count = 0
         for index, extra in enumerate(extras_of(request, stored)):
             position: _Position = {"at": index}
-            if extra.activity:
+            if extra.activity:  # a source, a file or a placeholder
                 position["messageId"] = live_events.next_id()
             elif extra.tool_name:
                 position["callId"] = self._assign_log_id(extra, index, attempt, request, stored)
+                # During the stream, `live_events` has reserved a parent message for each built-in call, in their order.
                 position["messageId"] = live_events.parents.pop(0) if live_events.parents else attempt.text.id
-            else:
+            else:  # only the result of a call
                 position["callId"] = self._open_log_id_by_provider_id.get(str(extra.call_id), str(extra.call_id))
 
             events = _events_of(extra, position)
@@ -84,6 +85,7 @@ class ExtraEvents:
             return
         extras = extras_of(request, stored)
         for position in stored["late"]["places"]:
+            # The record `shown` stores this key together with the events. A later host finds it in `published_keys`.
             key = f"{stored['messageId']} {position['at']}"
             if key in published_keys:
                 continue

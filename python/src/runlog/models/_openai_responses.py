@@ -29,12 +29,14 @@ class ResponsesFormat(ApiFormat):
     name = "responses"
     provider = "openai"
     has_event_names = True
+    # Which events of a stream are deltas that can be merged. The patterns for fields match paths such as `.delta`.
     delta_patterns = DeltaPatterns(
         concatenated_fields=r"^\.(delta|logprobs)$",
         output_fields=r"^\.(?!item_id$|\w+_index$)",
         latest_value_fields=r"^\.(obfuscation|sequence_number)$",
         event_types=r"(text|refusal|arguments|input|code|command|diff)\.delta$",
     )
+    # The fields of a request that its reply repeats. The step record omits them.
     echoed_fields = (
         *("instructions", "tools", "tool_choice", "text", "prompt", "input"),
         *("metadata", "user", "safety_identifier", "prompt_cache_key"),
@@ -122,7 +124,10 @@ class ResponsesFormat(ApiFormat):
         return self._index_by_item_id.setdefault(item_id, len(self._index_by_item_id))
 
     def _fill_in_missing_output(self) -> None:
-        """Some servers leave the output of the last event empty. This puts the streamed items there."""
+        """Some servers leave the output of the last event empty. This puts the streamed items there.
+
+        A response that has `usage`, but no items at all, gets an empty list.
+        """
         response = self._latest_response
         if not response.get("output") and (self._finished_item_by_index or response.get("usage")):
             items = [item for _, item in sorted(self._finished_item_by_index.items())]
@@ -131,6 +136,7 @@ class ResponsesFormat(ApiFormat):
     def _publish_unstreamed_items(self) -> None:
         """Publishes the items that only the last event has. It compares types, because some gateways change indexes."""
         streamed_types = [*self._published_type_by_index.values()]
+        # The items get new indexes, so that `_publish_item_once` takes none of them for a streamed one.
         first_unused_index = max(self._published_type_by_index, default=0) + 1
         for index, item in enumerate(self._latest_response["output"], first_unused_index):
             if item.get("type") not in streamed_types:

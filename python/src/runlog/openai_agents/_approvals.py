@@ -1,7 +1,11 @@
 """Turns the SDK's `needs_approval` into interrupts.
 
 When a tool call needs an approval, the SDK stops and returns a RunState. `raise_interrupts` stores that state in a
-step, and the run ends. A later run brings the person's decisions, and `resume` applies them to the stored state.
+step, and the run ends. A later run brings the person's decisions, and `resume` applies them to the stored state. The
+stored state with its decisions is a *paused turn*.
+
+Several runs can resume the same interrupt, for example if the first one fails. So a call can already have a result,
+or a denial, when its decision arrives.
 """
 
 import functools
@@ -36,7 +40,7 @@ class Approvals:
         self.denied: set[str] = set()
         """The calls that a person has rejected."""
         self.call_id = ""
-        """One of the calls that have waited, with its id in the transcript."""
+        """The transcript's id of one call that has waited. The messages behind that call came after the interrupt."""
         self._context_changes = ContextChanges(context)
         self._decisions: dict[str, Decision] = {}  # by interrupt id
 
@@ -86,12 +90,17 @@ class Approvals:
         return state
 
     def is_state_outdated(self, later_messages: list[JsonObject]) -> bool:
-        """Returns whether the model has replied since the interrupt, and no approved call still needs the state."""
+        """Returns whether the agent must continue from the conversation, and not from the stored state.
+
+        `later_messages` came after the interrupt. The state is outdated if the model has replied in them, unless an
+        approved call has yet to run, which needs the state. If an earlier run has denied such a call, this run fails:
+        the model's reply can build on that denial.
+        """
         if not any(message["role"] == "assistant" for message in later_messages):
             return False
         yet_to_run = [decision for decision in self._decisions.values() if is_due(self._execution, decision)]
         for decision in yet_to_run:
-            if result_of(self._execution, decision):  # an earlier denial, on which the model can have acted
+            if result_of(self._execution, decision):  # the only result that such a call can have is a denial
                 raise self._execution.fail(outdated_error(decision.id))
         return not yet_to_run
 
@@ -111,11 +120,15 @@ class Approvals:
         decision = self._decisions.get(request.interrupt_id)
         if decision and decision.approves:
             check_edit(self._execution, decision, request.item)
-            if request.is_top_level:
+            if request.is_top_level:  # not the call of an inner agent
                 await check_reviewed(self._execution, decision, request.item)
 
     def _apply_decisions(self, state: RunState[Any], group: list[ApprovalRequest]) -> None:
-        """Approves or rejects a group of requests in the SDK's state. Without a decision, they stay open."""
+        """Approves or rejects requests in the SDK's state. Without a decision, they stay open.
+
+        The requests of a `group` have the same tool name and call id. Older SDKs cannot tell them apart, so they are
+        decided together.
+        """
         approval = joint_approval([self._approval_for(request) for request in group])
         if approval is None:
             return

@@ -2,7 +2,10 @@
 
 It includes the run's children, and the runs that resume its interrupts. All trials share one cluster, so the ids of a
 trial's runs and threads begin with its `prefix`. `_trial_scheduler.py` gives the trial its runs (`work`), and polls
-it (`check_idle`) to learn when it may skip time, and when the trial is over.
+it (`check_idle`). When all trials only wait, the scheduler *skips* time: it moves the cluster's clock forward.
+
+A *point* is a moment at which a host can die, such as before the function of a step. The tested agent gets a function
+`effect`, with which it reports its side effects.
 """
 
 import asyncio
@@ -25,8 +28,8 @@ from ._crashing_host import CrashingHost
 from ._effects import Effects
 from ._run_probe import RunProbe
 
-# The trial and the host of the calling code. `effect` reads this, because an agent can keep the `effect` of another
-# host.
+# The effects of the current trial, and the host of the calling code. `effect` reads them here, because an agent can
+# keep an `effect` function that was made for another host.
 _current: ContextVar["tuple[Effects, CrashingHost]"] = ContextVar("runlog_trial")
 
 
@@ -49,9 +52,10 @@ class Trial:
         """The runs at the last check, the oldest first."""
         self._tested, self._dies_at = tested, dies_at
         self._resumed_ids: set[str] = set()
-        # Counts all activity. If it has grown since `check_idle` began, the result of that check is outdated.
-        self._changes = 0
-        self._changes_at_check = -1
+        # Counts all activity: runs that are created or begun, and points that are reached. If the count has grown since
+        # `check_idle` began, the result of that check is outdated.
+        self._activity_count = 0
+        self._activity_at_check = -1
         self._starting = asyncio.Lock()  # so that only one run starts the second host
         self._second_host_error: Exception | None = None
 
@@ -63,7 +67,7 @@ class Trial:
     @property
     def is_still_idle(self) -> bool:
         """Whether the last result of `check_idle` is still true."""
-        return self._changes == self._changes_at_check and self._host_is_idle()
+        return self._activity_count == self._activity_at_check and self._host_is_idle()
 
     async def start(self) -> None:
         """Creates the first host and the run."""
@@ -72,7 +76,7 @@ class Trial:
 
     async def work(self, run: Run, name: str | None) -> Any:
         """Calls the agent of the living host."""
-        self._changes += 1
+        self._activity_count += 1
         async with self._starting:
             if self.hosts[-1].is_dead:
                 try:
@@ -81,7 +85,8 @@ class Trial:
                     self._second_host_error = error
                     raise
         host, execution = self.hosts[-1], run._execution
-        probe = RunProbe(host, execution, None if run.thread_id == self.thread_id else name)
+        child_agent = None if run.thread_id == self.thread_id else name
+        probe = RunProbe(host, execution, child_agent)
         self.probes.append(probe)
         self.inputs.setdefault(run.run_id, copy.deepcopy(run._input))
         _current.set((self.effects, host))
@@ -103,7 +108,7 @@ class Trial:
             raise self._second_host_error
         if not self._host_is_idle():
             return None
-        changes = self._changes
+        activity_count = self._activity_count
         waits_by_run_id = {probe.held_run.run_id: probe.execution.waits for probe in self._probes_of_held_runs()}
         await self._list_runs()
         open_runs = self._open_runs()
@@ -113,7 +118,7 @@ class Trial:
             return None
         # Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
         await asyncio.gather(*(waits.refresh() for waits in waits_by_run_id.values()), return_exceptions=True)
-        self._changes_at_check = changes
+        self._activity_at_check = activity_count
         timeouts = _seconds_until_timeouts(open_runs, time_of_log)
         if not self.is_still_idle:
             return None
@@ -128,6 +133,7 @@ class Trial:
             if run.get("agent") not in self.agents and _wait_of(run) != "caller":
                 return _describe_missing_agent(run)
         if any(run.get("pendingInterrupts") for run in self.runs):
+            # `answer` is the argument of `crash_test` that becomes `decide`.
             return "It waits for a decision on an interrupt." + ("" if self._tested.decide else " Pass answer.")
         return f"It waits {self.describe_open_steps()}."
 
@@ -137,7 +143,7 @@ class Trial:
         return f"in the step {', '.join(steps)}" if steps else "outside steps"
 
     async def stop(self) -> None:
-        """Ends the runs that are left, because each skip would wait for them."""
+        """Cancels the runs that are left. Otherwise each later skip of the shared clock would wait for them."""
         await asyncio.gather(*(self.log.cancel(run["runId"]) for run in self._open_runs()))
 
     async def _list_runs(self) -> None:
@@ -159,14 +165,14 @@ class Trial:
         )
 
     def _has_work(self, run: JsonObject, *, is_held: bool) -> bool:
-        """Returns whether a held run is being cancelled, or whether the cluster will give another run to a host."""
+        """Returns whether a held run is being cancelled, or whether a run that no host holds is about to get one."""
         if is_held:
             return bool(run.get("cancelRequested"))
         return run.get("agent") in self.agents and _wait_of(run) not in ("thread", "caller", "limit")
 
     def _record_point(self, point: CrashPoint) -> bool:
         """Records a point of the first host, and returns whether that host dies there. The second host never dies."""
-        self._changes += 1
+        self._activity_count += 1
         if len(self.hosts) > 1:
             return False
         self.points.append(point)
@@ -183,11 +189,12 @@ class Trial:
         self.agents = await self._tested.create_agents(effect)
 
     async def _create_run(self, input: JsonObject, thread_id: str, agent: str | None) -> None:
-        self._changes += 1
+        self._activity_count += 1
         run_id = f"{self.prefix}run-{len(self._resumed_ids)}"  # `_list_runs` selects by this prefix
         ids = {"runId": run_id, "threadId": thread_id}
         input = {name: value for name, value in input.items() if name not in ids}
         metadata = self._tested.metadata if thread_id == self.thread_id else None
+        # A run is lost after `takeoverMs` without a live host. Here that is ten minutes.
         fields = {"input": input, "agent": agent, "metadata": metadata, "takeoverMs": 600_000}
         await self.log._session.run_creator.ask(ids | fields, None)
 
@@ -221,5 +228,9 @@ def _describe_missing_agent(child: JsonObject) -> str:
 
 
 def _wait_of(run: JsonObject) -> str | None:
-    """Returns what a run waits for, as a list of runs names it."""
+    """Returns what a run waits for, as a list of runs names it.
+
+    "thread" means the older runs of its thread, "caller" the end of the run that has deferred it, and "limit" a slot in
+    its concurrency limit.
+    """
     return (run.get("wait") or {}).get("for")
