@@ -24,7 +24,8 @@ const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.
  * Returns the conversation up to a request's last message, with the missing rows merged in. It leaves out old rows that
  * do not fit into the input of a run. The log is append-only, so a row before a logged message needs a new branch. If
  * none can begin, such rows are left out, too.
- * @param {BranchRewrite} rewrite
+ * @param {BranchRewrite} rewrite `rewrite.to(conversation)` returns the input of a run that makes the log equal to that
+ *   conversation. It writes nothing
  * @param {object} request
  * @param {any[]} request.kept the logged messages that the request does not replace
  * @param {any[]} request.rows the rows before the last message
@@ -36,9 +37,12 @@ const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.
 export async function withRows(rewrite, { kept, rows, missing, last, body, mayBranch }) {
   const added = new Set([...missing.values()].filter(hasContent));
   const merged = [...insertRows(kept, rows, added), last];
+  /** Returns the merged conversation without the added rows before an index. */
   const withRowsFrom = (/** @type {number} */ start) =>
     merged.filter((message, i) => i >= start || !added.has(message));
 
+  // Two limits say from where on rows can be added. Those before `firstFitting` do not fit into the input. Those before
+  // `endOfKept` lie between logged messages or before them, and so need a new branch.
   const room = inputLimit - reservedBytes - bytesOf(body);
   const firstFitting = firstThatFits(merged, room);
   const endOfKept = merged.indexOf(kept.at(-1)) + 1;
@@ -86,6 +90,7 @@ function insertRows(logged, rows, added) {
   for (const row of new Set(rows)) {
     if (added.has(row)) waiting.push(row);
     else if (ids.has(row?.id) && !before.has(row.id)) {
+      // The rest of a purged reply matches no row, but is newer than the purged rows. So the first rows go before it.
       const goesToStart = before.size === 0 && isRestOfPurgedReply(logged[0]);
       const nextId = goesToStart ? logged[0].id : row.id;
       before.set(nextId, waiting.splice(0));
@@ -144,6 +149,7 @@ export function keptBefore(logged, last, later) {
   if (indexOfLast >= 0) return logged.slice(0, indexOfLast);
   const firstReplaced = logged.findIndex(({ id }) => replaced.has(id));
   const kept = firstReplaced < 0 ? logged : logged.slice(0, firstReplaced);
+  // If only the rest of a purged reply would stay before the edit, drop it. Strict models reject such a prompt.
   if (isEdit && kept.length === 1 && isRestOfPurgedReply(kept[0])) return [];
   return kept;
 }

@@ -20,7 +20,8 @@ export async function withShortId(part) {
 }
 
 /**
- * Returns a prompt with the call ids that the provider gets, and without runlog's metadata.
+ * Returns a prompt with the call ids that the provider gets, and without runlog's metadata. A shortened id becomes the
+ * long one again. An id that several calls of the prompt have is numbered: `a`, `a--2`, `a--3`.
  * @param {any[]} prompt
  */
 export function withNumberedCalls(prompt) {

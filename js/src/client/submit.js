@@ -5,6 +5,9 @@
 // A request with decisions on interrupts goes to `sendDecisions`. Any other request gets a plan, with one of four
 // outcomes: it repeats an existing run (`plan.repeats`), it edits a queued message (`plan.unqueued`), it replaces
 // earlier turns on a new branch (`plan.replaces`), or it adds to the thread.
+//
+// `list.sending` has the messages that the user is sending now, and `list.earlier` those before them. `onBusy` says
+// what the cluster does if the thread has an open run: it puts the new run into the queue, or rejects it.
 import { listOf } from "../conversation/posted-messages-parser.js";
 import { followsKey } from "../conversation/posted-queue-edits.js";
 import { isUser, lastTurnOf } from "../conversation/turns.js";
@@ -54,7 +57,7 @@ async function sendMessages(request) {
     else if (plan.replaces) runId = await replace(request, thread, newest, plan);
     else return append(request, thread, plan);
   }
-  // The edited runs have left the queue, so the list needs a new plan.
+  // `editQueued` can cancel queued runs without creating one. The thread has then changed, so plan again.
   if (!runId) return sendMessages(request);
   // If the run is an edit that has to wait, cancel the runs that it replaces. A retried request does this, too, because
   // the first one may have failed before it got here.
@@ -70,11 +73,13 @@ async function sendMessages(request) {
  */
 async function append(request, thread, { parent, before, results, added }) {
   const { list } = request;
-  // `before` is longer than the log if an empty thread imports the earlier messages of the list.
+  // The run brings the messages that the log lacks. If an empty thread imports an old chat, those begin with `before`,
+  // the conversation before the new messages. Otherwise all of `before` is logged.
   const messages = [...before.slice(parent.logged.length), ...results, ...withFollowsKeys(added, list, thread)];
   if (list.resume?.length) return createRun(request, { messages }, { onBusy: "reject" });
 
-  // The list has only a tool result, and the plan has not accepted it while the run that made the call is still open.
+  // A frontend can send the result of its tool too early, while the run that has made the call (in the reply `caller`)
+  // is still open. The plan has then dropped the result. Report that, instead of queueing a run without messages.
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
   const hasQueue = Boolean(thread.queued?.length);
   if (messages.length === 0 && thread.activeRun && !hasQueue && list.resultsFor(parent).some(isInLastTurn)) {
@@ -90,7 +95,8 @@ async function append(request, thread, { parent, before, results, added }) {
 }
 
 /**
- * If the new messages will be queued, gives each the id of the user message before it in the list (`followsKey`).
+ * If the new messages will be queued, gives each the id of the user message before it in the list (`followsKey`). If a
+ * later list lacks a queued message, these ids show whether the user has removed it, or another tab has sent it.
  * @param {Json[]} added
  * @param {List} list
  * @param {Thread} thread

@@ -11,7 +11,8 @@ import { runPath, threadPath } from "./api-paths.js";
 
 /**
  * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has only the newest run that has
- *   left the queue to be executed. Newer runs are queued, were removed from the queue, or were taken by that run
+ *   left the queue to be executed. A newer run is still queued, or is "skipped": it has ended before its turn, for
+ *   example because it was cancelled, or because the inbox of an open run has taken its messages
  * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with
  *   the oldest run
  * @typedef {{ turns: number, before?: string, from?: string }} Page some turns of a branch
@@ -25,7 +26,7 @@ import { runPath, threadPath } from "./api-paths.js";
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 
 /**
- * Returns the newest run, the queue and the interrupts of a thread. It ignores queued, skipped and taken runs.
+ * Returns the newest run, the queue and the interrupts of a thread. Queued and skipped runs do not count as the newest.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Init} [init]
@@ -72,7 +73,8 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
   const path = branchPath(runId, { at, summarized, ...page });
   const cache = conversationCacheOf(nodes).of(thread.threadId);
-  // One client can read all three forms in each turn, so each has its own entry in the cache.
+  // In each turn, one client can read the whole branch, its summarized ("short") form and a page. So each of the three
+  // has its own entry in the cache.
   const unpagedScope = summarized ? "short" : "branch";
   const scope = page ? "page" : unpagedScope;
   const { messages, runIds, nextCursor, messagesOmitted } = await cache.read(
@@ -81,7 +83,7 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
     { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) },
     scope,
   );
-  // A run raises its interrupts at its end, which is not before `at`.
+  // With `at`, the history stops inside the last run. A run raises its interrupts at its end, so leave those out.
   const interrupts = interruptsOf(thread, at === undefined ? runIds : runIds.slice(0, -1));
   return {
     messages,
@@ -113,7 +115,8 @@ export function interruptsOf({ interrupts }, runIds) {
  */
 export function interruptsOfPage(interrupts, messages, isNewest) {
   const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
-  // An interrupt's id of a call has a suffix that the page lacks if only another branch has used that id before.
+  // Suppose only another branch has used the id of a call before. The interrupt then has that id with a suffix, but
+  // the page has it without one. So the newest page also tries the id without its suffix.
   const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id)));
   return interrupts.filter(
     ({ interrupt, status }) =>

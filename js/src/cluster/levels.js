@@ -1,5 +1,8 @@
 // A level is a version of the rules that all nodes of a cluster use. This module names the levels that features need,
 // and checks whether the cluster has reached them.
+//
+// The names are those of the server (event/cluster_members.go). A level brings many changes, and is named after one of
+// them. The comments here say what this package needs from it.
 import { RunlogError, fallback } from "../errors.js";
 import { pause } from "../platform/timers.js";
 

@@ -42,6 +42,7 @@ export const isUnwrappedNodeFetch = (fetch) =>
   runtime.process?.getBuiltinModule !== undefined &&
   Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
+/** `fetch` in Node.js is the library undici. It keeps its "dispatcher", which sends the requests, under these keys. */
 const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 const isDefaultDispatcherCached = perObject(isDefaultDispatcher);
 
@@ -99,7 +100,7 @@ export class NodeHttp {
    * Resolves when the headers of the response have arrived.
    * @param {string} path
    * @param {Request} request `upload` writes a body that stays open
-   * @param {{ onAbort?: (why: any) => void }} attempt
+   * @param {{ onAbort?: (why: any) => void }} attempt `send` sets its `onAbort` to a function that ends the request
    * @returns {Promise<HttpResponse>}
    */
   send(path, { method = "GET", headers, body, upload }, attempt) {

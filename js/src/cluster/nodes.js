@@ -2,8 +2,8 @@
 // nodes, and retries with backoff.
 //
 // A request consists of attempts, and each `Attempt` goes to one address. A poll is a request on which the node may be
-// silent for long. A proxy response is one that a proxy in front of the nodes has made itself, such as an error page.
-// ForeignAnswer is its error.
+// silent for long. A proxy in front of the nodes can respond itself, for example with an error page. That is a "proxy
+// response", and reading one throws a ForeignAnswer.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { ForeignAnswer, jsonOf, problemOf } from "./proxy-responses.js";
@@ -122,8 +122,10 @@ export class Nodes {
    */
   async send(path, init, use) {
     const { lookUp, once, polls, signal, web } = init;
+    // Short requests need a slot, which limits how many of them a client sends at once.
     const slots = this.#requestSlots.slotsFor(path, init);
     const retries = new RetryPolicy(path, init, this.#urls.length);
+    // It gets each failure, and returns an error if a proxy will never pass this request on, such as a too large one.
     const findRejection = this.#proxyRejections.watch(init, this.#urls.length);
     let { isUnknown = false } = init;
     let hasRenewedCredential = false;
@@ -144,6 +146,7 @@ export class Nodes {
         retryAfterMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
           const result = await use(response, attempt);
+          // If other requests keep succeeding, a proxy that rejects one request is blocking its content.
           if (!once) this.#proxyRejections.onSuccess();
           return result;
         }
@@ -154,14 +157,14 @@ export class Nodes {
         if (error instanceof RunlogError) throw error;
         failure = unreachable(this.#urls[at], error);
         isProxyResponse = error instanceof ForeignAnswer;
-        // The polls at this address would notice a dead node only late. Behind a single address, they can be at other
-        // nodes, so only a timeout moves them.
-        const isTimeout = failure.status === 504 || attempt.late;
+        // If the node seems dead, abort the polls at its address, which would notice that only late. A single address
+        // can be a proxy, whose polls may be at other nodes. So there only a timeout aborts them.
+        const isTimeout = failure.status === 504 || attempt.late; // `late`: no response has begun in time
         const isConnectionFailure = !isProxyResponse && error !== movedError;
         if (isTimeout || (isConnectionFailure && this.#urls.length > 1)) this.#abortAttempts(at, ({ polls }) => polls);
       } finally {
         this.#attempts.delete(attempt);
-        attempt.answered();
+        attempt.answered(); // stops its timeout
         slots?.release(failure);
       }
 
@@ -218,6 +221,7 @@ export class Nodes {
     attempt.throwIfAborted();
     const { method, headers, body } = request;
     const base = this.#urls[at];
+    // Some proxies decode a "/" inside an id, so a header repeats such a path.
     if (path.includes("%2F")) addPathHeader(headers, base, path);
     path = addClientLevel(headers, base, path);
     /**

@@ -10,13 +10,15 @@ import { changesLevel, lifetimesLevel, retriesLevel } from "./levels.js";
  * @param {Client} log
  * @param {RunFilter<AgentOrName> & { signal?: AbortSignal }} filter
  * @param {Record<string, string | number | boolean | undefined>} [more] other parameters
- * @param {string[]} [newer] the parameters that need `retriesLevel`, in addition to those for `metadata`
+ * @param {string[]} [newer] the filters that this route knows only from `retriesLevel` on. Those for `metadata` always
+ *   need that level
  */
 export async function filterQuery({ _tenant: tenant, _level: level }, filter, more = {}, newer = ["agent"]) {
   const { prefix, threadPrefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
   const parameters = {
     ...more,
-    // Without any prefix, the empty one becomes the prefix of the tenant.
+    // `inCluster` puts the tenant's prefix before an id. If the filter has neither kind of prefix, `inCluster("")`
+    // limits the result to the tenant.
     prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined,
     threadPrefix: tenant.inCluster(threadPrefix || undefined),
     threadId: tenant.inCluster(threadId),

@@ -9,11 +9,12 @@ import { filesOf, contentOf } from "./attachment-parts.js";
 export const maxNames = 32;
 
 /**
- * Returns the fields of a model step's record that name the attachments of its prompt.
+ * Returns the "mark": the fields of a model step's record that name the attachments of its prompt. `promptFor` has the
+ * models for which the outcome of the call counts.
  * @param {unknown} prompt
  * @param {string | undefined} model that gets the prompt
- * @param {Set<string>} [expected] the models for which the run has read its history. If the run calls another model,
- *   that model gets a history that was prepared for these, so the outcome counts for them, too
+ * @param {Set<string>} [expected] the models for which the run has read its history. For example, it has read it for
+ *   model A, but calls model B. B then gets a history that was prepared for A, so the outcome counts for both
  */
 export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
@@ -44,7 +45,8 @@ export function sampleOf(part) {
   if (isLink) return URL.canParse(text) ? new URL(text).href : text;
   if (text.includes("\n") || text.includes(" ")) text = text.replace(/\s/g, "");
   text = text.split("=", 1)[0]; // without the padding
-  if (text.length % 4) text = text.slice(0, -1); // the export clears the unused bits of the last character
+  // The last character can have unused bits. A node's export of the conversation clears them, so skip that character.
+  if (text.length % 4) text = text.slice(0, -1);
   // The length, both ends, and about 1,024 characters at equal distances.
   let sample = text.length + text.slice(0, 1024) + text.slice(-1024);
   const stride = (text.length >> 10) + 1;

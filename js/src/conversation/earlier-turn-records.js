@@ -54,6 +54,7 @@ export class EarlierRecords {
     let from = 0;
     for (;;) {
       const { records, next, tail } = await this.read(runId, `/records?from=${from}`);
+      // Each entry has an AG-UI event, whose own field `event` is the content of the step record.
       for (const { event } of records ?? []) yield event.event ?? {};
       const hasMore = next < tail; // an empty response has neither
       if (!hasMore) return;
@@ -97,8 +98,8 @@ export class EarlierRecords {
  * @param {Set<unknown>} runIds
  */
 export function writerOf(id, runIds) {
-  // A run's id can begin at the start or after a hyphen, and ends before two numbers. For `x-job-7-1-2`, the candidates
-  // include `job-7`, which is followed by the epoch 1 and the number 2.
+  // A run's id can begin at the start or after a hyphen, and ends before two numbers. For example, `x-job-7-1-2` can be
+  // message 2 in epoch 1 of the run `x-job-7`, `job-7` or `7`.
   const hyphens = [...id.matchAll(/-/g)].map(({ index }) => index);
   const starts = [0, ...hyphens.map((index) => index + 1)];
   const ends = [...id.matchAll(/(?=-\d+-\d+)/g)].map(({ index }) => index).reverse();

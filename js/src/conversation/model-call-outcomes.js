@@ -48,13 +48,14 @@ const blamePatterns = [
  * @returns {Call}
  */
 export function callOf(record) {
+  // `cause` is the stored error, and `members` has its other properties, such as the AI SDK's `statusCode`.
   const { name, message, members, status = members?.statusCode } = record.cause ?? {};
   const text = String(message).slice(0, 2000);
   // The AI SDK has failed to download a file. That record lists the attachments of the previous call, so ignore the
   // list.
   const isDownload = name === "AI_DownloadError";
-  // The mark has the fields that list the prompt's attachments (`markOf` in attachment-names.js). It is in the
-  // step's value, in the first chunk of a value of TanStack AI, or else in the record itself.
+  // `markOf` in attachment-names.js has listed the prompt's attachments in a few fields, the "mark". They are in the
+  // step's value, or else in the record itself. With TanStack AI, the value is a list, and its first item has them.
   const mark = isDownload ? {} : [record.value ?? record].flat()[0];
   const names = Array.isArray(mark?.attachments) ? mark.attachments : undefined;
   return {
@@ -84,7 +85,8 @@ function blameOf(status, text) {
 }
 
 /**
- * Returns what a failed download blames.
+ * Returns what a failed download blames: the attachment if its link will never work. Any other failure counts like a
+ * wrong setting, which makes an attachment an unlikely cause.
  * @param {number} status
  * @param {string} text
  */

@@ -4,6 +4,8 @@
 // `submit` and the adapter of the AI SDK both follow these rules. The module reads and writes nothing:
 // client/posted-messages-requests.js does that. All ids are those of the cluster.
 //
+// The "end" of a list is its last turn before the messages that the user is sending now. The new run continues there.
+//
 // `planOf` combines three decisions: which logged messages stay (`cutOf`), which tool results may be sent
 // (`maySendResult`), and which queued runs are replaced (`planQueue`).
 import { hasMessage } from "./turns.js";
@@ -25,8 +27,8 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
  * @property {string} [shownRunId] the last run that the frontend has got
  * @property {(queued: Json) => "same" | "edited" | "resent"} compare compares the last message with its copy in the
  *   queue. "resent" means the same content, but another id for the reply
- * @property {(logged: Json[]) => number | undefined} endIn returns the index after the end of `earlier`, if these
- *   messages have that end
+ * @property {(logged: Json[]) => number | undefined} endIn finds the end of the list in some logged messages, and
+ *   returns the index after it. It returns undefined if they lack that turn
  * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns its AG-UI tool messages
  *   for open calls
  * @property {() => Json[]} [oldChat] returns the messages of `earlier` that an empty thread imports
@@ -38,16 +40,17 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
  *   "ifShown" removes them only if this frontend has received them
  * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open tool calls of an
  *   ended reply, or only for the calls that the agent has left to the frontend
- * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
+ * @property {boolean} dismissesInterrupts whether a new message also cancels the interrupts of the turns that stay.
+ *   Those of replaced turns are always cancelled
  */
 
 /**
  * @template {Version} [V=Version]
- * @typedef {Object} ThreadState what was read of the thread
+ * @typedef {Object} ThreadState what was read of the thread. Its branches differ if another tab has edited the chat
  * @property {Thread} thread
- * @property {V} newest
- * @property {V} [shown] the branch that the frontend has got
- * @property {V} [followed] the branch that has the end of the list
+ * @property {V} newest the branch of the thread's newest run
+ * @property {V} [shown] the branch that this frontend has loaded
+ * @property {V} [followed] the branch that has the end of the list, if it had to be searched for
  * @property {Json[]} [edited] the logged messages after the changes of `setMessages`, or with the rows of an app's
  *   table
  * @property {boolean} [isDeleted]
@@ -79,7 +82,7 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
 export function planOf(list, state, rules) {
   const { thread, newest } = state;
   const queued = queuedIn(thread);
-  // A message can be in both, because a run can take it from the queue between two reads.
+  // A message can be both in the queue and in the branch, because a run can take it from the queue between two reads.
   const isStillQueued = (/** @type {Json} */ { id }) =>
     hasMessage(queued, id) && !hasMessage(newest.branch.messages, id);
 
@@ -106,6 +109,8 @@ export function planOf(list, state, rules) {
     // The newest branch loses turns if the run continues another branch, or if one of its messages does not stay.
     replaces: parent !== newest || newest.logged.some((message, i) => message !== before[i]),
     dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
+    // The list repeats a run if another tab has sent its tool result, or if its last message is queued unchanged.
+    // In the second case, `planQueue` overrides `repeats`. It always adds `unqueued`.
     repeats: results.length === 0 ? runWithResult(list, state) : undefined,
     ...planQueue(list, state),
   };

@@ -7,7 +7,10 @@ import { cancelledError, isRetryable } from "./held-run-errors.js";
 const delayMs = 50;
 /** How long one poll waits for a cancel. */
 const waitMs = 5000;
-/** How long a cancel is stored for a run whose lease may still be on its way. */
+/**
+ * How long a reported cancel is remembered. The report can arrive before the response that gives the run to this
+ * process.
+ */
 const reportedTtlMs = 20_000;
 /**
  * The pause after a node has rejected the poll, as an old node does. Meanwhile, only renewals and appends report
@@ -76,6 +79,8 @@ export class CancelWatch {
     if (this.#timer || this.#request || this.#heldRuns.size === 0) return;
     this.#timer = setTimeout(async () => {
       this.#timer = undefined;
+      // The run for which this timer was set may have ended. Then wait until the oldest of the others has lasted
+      // `delayMs`, unless at most 1 ms is left.
       const [oldestSince = 0] = this.#heldRuns.values();
       const leftMs = oldestSince + delayMs - performance.now();
       if (this.#heldRuns.size === 0 || leftMs > 1) return this.#schedulePoll(leftMs);

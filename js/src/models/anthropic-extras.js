@@ -29,5 +29,6 @@ function readAnthropicBlock(block) {
     return [{ id: block.tool_use_id, result: block.content ?? "", failed }];
   }
   if (ordinaryBlockTypes.has(block.type)) return objectsIn(block.citations).map(sourceExtra);
+  // Readers get only the type of an unknown block.
   return [placeholderExtra("anthropic", block.type)];
 }

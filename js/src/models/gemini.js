@@ -63,7 +63,8 @@ function resultOf({ id, name, response, parts }) {
 }
 
 /**
- * An older version (commit e089cd4c) stored fragments of tool calls. They never reached the conversation.
+ * Reports whether a part is a complete tool call. A stream can bring a call in fragments, and an older version (commit
+ * e089cd4c) stored those. They never reached the conversation, so they do not count as calls.
  * @param {Json} part
  */
 const isWholeCall = ({ functionCall: call }) => call?.name && !call.willContinue && !call.partialArgs;
@@ -79,6 +80,7 @@ function usageOf({ modelVersion, usageMetadata: usage }) {
     {
       model: modelVersion,
       inputTokens: input,
+      // The output includes the thinking. So it is all that is not input, or else the sum of the two counts.
       outputTokens: total ? total - (input ?? 0) : sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount),
       totalTokens: total,
       reasoningTokens: usage?.thoughtsTokenCount,

@@ -126,6 +126,7 @@ class DeltaReader {
     if (isConcatenated || latestValueFields?.test(path))
       return this.#readMergedField({ holder, name, isConcatenated }, path);
 
+    // A list such as `parts: [{ text: "Hel" }, { text: "lo" }]` has several deltas in one frame. Join them first.
     const isListOfTexts = Array.isArray(value) && concatenatedFields.test(`${path}.text`);
     if (isListOfTexts) joinParts(value);
     if (typeof value === "object" && !isEmpty(value)) return this.#readFields(value, path);
@@ -153,6 +154,7 @@ class DeltaReader {
     const { indexFields, outputFields } = this.#patterns;
     this.#fingerprint.push(value);
     if (indexFields?.test(path)) this.#indexes += ` ${value}`;
+    // A value does not prevent merging if it is empty, is no output, or is only a label.
     return isEmpty(value) || !outputFields.test(path) || labels.test(path);
   }
 }

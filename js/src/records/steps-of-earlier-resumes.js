@@ -17,7 +17,10 @@
  * @property {Array<{ event: any, events?: any[] }>} records of the step, and of the steps inside a tool
  */
 
-/** The steps of the earlier runs. A tool is found by its tool call id, and any other step by its name. */
+/**
+ * The steps of the earlier runs. Those runs have not finished, but a step can have its result. A tool is found by its
+ * tool call id, and any other step by its name.
+ */
 export class UnfinishedSteps {
   /** @type {EarlierStep[]} */
   #tools;
@@ -83,6 +86,7 @@ export function withResults(messages, results) {
   const all = messages.filter((message) => !results.some(({ toolCallId }) => toolCallId === message.toolCallId));
   for (const { messageId: id, toolCallId, content, metadata } of results) {
     let at = all.findLastIndex(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === toolCallId));
+    // Skip a result whose call is not in the conversation, and a second one in `results` for the same call.
     if (at < 0 || all.some((message) => message.toolCallId === toolCallId)) continue;
     while (all[at + 1]?.role === "tool") at++;
     all.splice(at + 1, 0, { id, role: "tool", toolCallId, content, ...(metadata && { metadata }) });

@@ -66,8 +66,8 @@ export function stepOptionsOf(method, options) {
 /**
  * Checks the arguments of `sleep`, and returns the time that the step waits for.
  * @param {unknown} time
- * @param {Clock} clock
- * @param {unknown[]} extra
+ * @param {Clock} clock the run's clock, on which `until` is a time. `fromWall` converts the time of a Date to it
+ * @param {unknown[]} extra the arguments after the time. `sleep` has no options, and warns of them
  * @returns {Awaited}
  */
 export function sleepOf(time, clock, extra) {
@@ -88,6 +88,7 @@ export function inboxOf(options, clock) {
   const given = optionsOf("inbox", "the second argument of inbox", options ?? {});
   if (given.signal && typeof given.signal.addEventListener !== "function")
     throw optionError("signal", "an AbortSignal", given.signal);
+  // Many inboxes can use one signal. With `sharedSignal`, they add only one listener to it.
   const signal = sharedSignal(given.signal || undefined);
   const waitMs = given.waitMs ?? (signal ? Infinity : 0);
   if (waitMs === Infinity) return { inbox: true, signal, until: waitMs };

@@ -1,6 +1,8 @@
 // Tracks the open steps of a run, to notice when all of them only wait. Each open step is busy, replaying or waiting.
 // After each change, `review` checks whether the run only waits. Then idle-release.js decides whether the host releases
 // it, and this file carries that out.
+//
+// A "drain" is the graceful shutdown of a host. It keeps new steps from starting, so they must wait for the next host.
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -12,7 +14,8 @@ import { WaitGroup } from "./wait-group.js";
 /** @typedef {Pick<Task, "name" | "repeat">} Work */
 
 /**
- * Tracks whether the open steps of a run work or only wait. If all only wait, it releases the run or frees its slot.
+ * Tracks whether the open steps of a run work or only wait. If all only wait, it releases the run, or frees its
+ * concurrency slot for its children.
  */
 export class OpenSteps {
   #heldRun;
@@ -32,6 +35,7 @@ export class OpenSteps {
   #isBlockedByDrain = false;
   /** The number of running agent loops of frameworks. They work between their steps, so they keep the run here. */
   #loops = 0;
+  // After a result, the agent may be in code outside steps. So a release keeps a distance from the next two times.
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
   /** When the agent last got a result, or began to wait for an inbox with an AbortSignal. */
@@ -45,9 +49,9 @@ export class OpenSteps {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {Outbox} outbox
+   * @param {Outbox} outbox the run's queue of appends
    * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
-   * @param {AbortSignal} draining
+   * @param {AbortSignal} draining aborts when a drain begins
    */
   constructor(heldRun, outbox, slot, draining) {
     this.#heldRun = heldRun;
@@ -78,7 +82,7 @@ export class OpenSteps {
     }
   }
 
-  /** Counts a step with a stored result as busy, until `endReplay`. */
+  /** Counts a step with a stored result as replaying, until `endReplay`. Meanwhile the run is not idle. */
   beginReplay() {
     this.replaying.up();
     this.#resultAt = -Infinity;

@@ -8,12 +8,15 @@ import { escaped } from "./step-names.js";
 /** @import { Parts, Scope } from "../types.js" */
 
 /**
- * @param {Parts} parts
- * @param {Scope} scope
+ * Returns the `ReplayOrder` of a scope.
+ * @param {Parts} parts the objects that all steps of a run share. `journal` has what earlier hosts have stored, and
+ *   `halt` aborts when this host stops, or cannot follow those hosts
+ * @param {Scope} scope `past` has the recorded steps, and `prefix` is the start of the names of the scope's steps
  * @param {number} entered when this host entered the scope, as `performance.now` gives it
  */
 export function createReplayOrder({ heldRun, journal, halt }, scope, entered) {
   const { past, prefix } = scope;
+  // `test` is set if the replay only checks the agent's code. With `onlyReads`, it stops before any new work.
   const { runId, test } = heldRun;
   const localName = (/** @type {string} */ step) => step.slice(prefix.length);
   const warnIfSlow = () => checkReplay(runId, past.size, performance.now() - journal.firstPageAt);
@@ -33,12 +36,14 @@ export function createReplayOrder({ heldRun, journal, halt }, scope, entered) {
 }
 
 /**
- * Reports whether this host need not call a recorded step. The adapters of an older version (commit 06136c83) closed
- * the tool calls of earlier runs with the steps `result:ID` and `interrupted:ID`.
+ * Reports whether this host need not call a recorded step. An older version (commit 06136c83) gave results to the open
+ * tool calls of earlier runs, in steps with the names `result:ID` and `interrupted:ID`. This version has no such steps,
+ * but must be able to continue a run that has them.
  * @param {Parts["journal"]} journal
  * @param {string} name of the step, without the names of the steps around it
  */
 function isObsoleteStep({ resumes, toolCalls }, name) {
+  // Only a run that resumes an interrupt, or has stored a result for a call of another run, gets the exemption.
   if (!resumes && toolCalls.resultsForOtherRuns.size === 0) return false;
   const callId = /^(?:result|interrupted):(.*)#1$/.exec(name)?.[1];
   if (callId === undefined) return false;

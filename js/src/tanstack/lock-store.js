@@ -23,7 +23,8 @@ export function lockStore(log, prefix) {
       try {
         return await work(heldRun.signal);
       } finally {
-        // `over`: this process has ended or released the run. `use` changes from "claimed" when a writer takes the run.
+        // `over` means that this process has ended or released the run. `use` is "claimed" from `claim` on, until the
+        // work begins to write the run.
         if (!heldRun.over && heldRun.use === "claimed") {
           // The work has not begun to write the run, so nothing else would release the lease.
           await heldRun.release().catch(() => {});
@@ -96,13 +97,13 @@ class Lock {
         const { epoch, expiresInMs = leaseMs } = await this.#nodes.json(this.#path, {
           method: "POST",
           headers: { "Idempotency-Key": crypto.randomUUID() },
-          attemptMs: 25_000,
+          attemptMs: 25_000, // longer than `waitMs`, for which the node may hold the request
           patienceMs: Infinity,
           json: { holder: this.#holder, leaseMs, waitMs: 10_000 },
         });
         this.#epoch = epoch;
-        // The lease has begun after `sentAt`. After a long wait, the remaining time in the response gives a better
-        // bound, from which one lease time is subtracted for the delay of that response.
+        // Take the later of two bounds. The lease has begun after `sentAt`, so it lasts at least `leaseMs` from then.
+        // It also lasts `expiresInMs` from the response, which is assumed to have been on its way for up to `leaseMs`.
         this.#leaseValidUntil = Math.max(sentAt + leaseMs, Date.now() + expiresInMs - leaseMs);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;

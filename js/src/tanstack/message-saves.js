@@ -10,7 +10,8 @@ import { ValueList, streamNameOf } from "./append-only-lists.js";
  * @property {number} base the index of the last save that has all messages
  * @property {number} keep how many messages of the previous save stay
  * @property {unknown[]} add the messages that follow them
- * @property {string} [replaces] the run whose messages `loadThread` must no longer add from the log
+ * @property {string} [replaces] the id of a run. `loadThread` (message-store.js) adds the unsaved reply of the last run
+ *   from its log, but not if the save names that run here
  */
 
 /**
@@ -111,6 +112,7 @@ export function planSave(previous, texts, replaces) {
   const hasSameMessages = unchangedCount === previous.texts.length && unchangedCount === texts.length;
   if (previous.next > 0 && hasSameMessages && replaces === previous.replaces) return undefined;
 
+  // `total - texts.length` of the stored messages are outdated, and `texts.length` are current.
   const isMostlyOutdated = previous.total > 2 * texts.length + outdatedSlack;
   const keep = isMostlyOutdated ? 0 : unchangedCount;
   const isFull = keep === 0;

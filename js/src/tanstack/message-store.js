@@ -17,6 +17,7 @@ export function messageStore(log, prefix) {
   return {
     /** @type {(threadId: string) => Promise<any[]>} */
     async loadThread(threadId) {
+      // `lastRun` is the thread's newest run that has left the queue.
       const [{ messages, replaces }, run] = await Promise.all([threads.load(threadId), lastRun(log, threadId)]);
       return run && run.runId !== replaces ? merge(messages, await unsavedMessages(log, run)) : messages;
     },
@@ -41,8 +42,9 @@ export function messageStore(log, prefix) {
 
 /**
  * Reports whether a save supersedes the messages in a run's log, so that `loadThread` must no longer add them. That is
- * so after the run was cancelled or lost, and if the user has removed messages. It is not so for the last save of a
- * host that is being stopped, which may lack the unfinished reply.
+ * so after the run was cancelled or lost, and if the user has cleared the thread. While a cancel is pending, it
+ * is so only if the user has removed messages. Otherwise the save can be the last one of the host that is being
+ * stopped, and may lack the unfinished reply.
  * @param {RunInfo} run
  * @param {number} count how many messages are saved
  * @param {number} before how many there were

@@ -1,6 +1,9 @@
-// A run that resumes interrupts has a decision for each of them, and `chat` gets those as its option `resume`. But the
-// thread can have moved on: a call has its result already, or the user has sent a new message or replaced the turn.
-// This file reads the history to find out which decisions still apply, and which approved calls may run.
+// A run that resumes interrupts has a decision for each of them, and TanStack's `chat` gets those as its option
+// `resume`. But the thread can have moved on: a call has its result already, or the user has sent a new message or
+// replaced the turn. This file reads the history to find out which decisions still apply, and which approved calls may
+// run.
+//
+// A decision "closes" an interrupt if it denies or cancels it. An interrupt is "settled" if its tool call has a result.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupt-options.js";
 import { checkGivenCall, idInChatOf } from "./approved-call-handover.js";
@@ -26,12 +29,12 @@ export function planResume({ resume, parentRunId }, { history, passedOver, runId
   const stillApplies = (/** @type {any} */ decision) => {
     if (isSettled(history, decision.interruptId)) return false;
     if (passedOver.some(({ interruptId }) => interruptId === decision.interruptId)) return false;
-    // The history lacks the call of a replaced turn, so a denial or a cancel for it is dropped.
+    // If the user has replaced the interrupt's turn, the history lacks its call. So there is nothing left to close.
     return !usesHistory || !closesOtherBranch(history.interrupts, decision);
   };
   const decisions = resume?.filter(stillApplies);
-  // If the run only closes older interrupts, `chat` would raise the newest interrupt again, and so replace the one that
-  // an approver sees.
+  // For example, turns 1 and 2 each wait for an approval, and the run only cancels that of turn 1. `chat` must not run:
+  // it would raise the interrupt of turn 2 again, and so replace the one that an approver sees.
   if (usesHistory && decisions?.length === 0 && onlyClosesOlder(history, runId, resume)) return undefined;
   const firstResumed = history.interrupts.find(({ interruptId }) => interruptId === decisions?.[0]?.interruptId);
   return { decisions, parentRunId: parentRunId ?? firstResumed?.runId };
@@ -39,14 +42,14 @@ export function planResume({ resume, parentRunId }, { history, passedOver, runId
 
 /**
  * Returns the interrupts that the user has passed over by sending a new message: they are cancelled, and their tool
- * calls have no result. `invoke` denies these calls itself. `chat` would not learn of them in a queued run, and
- * otherwise it would put their results after the new message.
+ * calls have no result. The adapter (invoke.js) denies these calls itself, for two reasons. If the message was queued,
+ * `chat` does not get the cancels. And if it gets them, it puts their results after the new message.
  * @param {History} history
  * @returns {History["interrupts"]}
  */
 export function passedOverInterrupts({ messages, interrupts }) {
-  const before = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
-  const open = new Set(before.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
+  const upToNewMessage = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
+  const open = new Set(upToNewMessage.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
   for (const { toolCallId } of messages) open.delete(toolCallId);
   const passed = [];
   for (const entry of interrupts) {
@@ -59,7 +62,7 @@ export function passedOverInterrupts({ messages, interrupts }) {
 
 /**
  * Returns the calls that the run has approved. It throws if one of them cannot run.
- * @param {Steps} steps
+ * @param {Steps} steps the run's steps. Their `approved` tracks the approved calls that the run must execute
  * @param {History} history
  * @param {string} runId
  * @param {Json} options of `chat`. Its messages can have a call that the history has lost
@@ -71,10 +74,11 @@ export async function approvedCallsOf(steps, history, runId, { messages }) {
     { isRequest: ({ metadata }) => metadata?.kind === "approval" },
   );
   for (const call of calls) {
-    // `isClosed`: the history lacks the call, or has a denial as its result. It can then run only if the program passes
-    // its own messages, and the history has no result for it.
+    // A call `isClosed` if the history lacks it, or has a denial as its result. It can then run only if the program
+    // passes its own messages, and the history has no result for it. Otherwise `reject` fails the run.
     if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
-    // The program's messages must not change the call. That no longer matters if this run has executed it already.
+    // The program's messages must have the call as it was approved, or `checkGivenCall` throws. That no longer matters
+    // if this run has executed the call already.
     if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
   }
   return calls;

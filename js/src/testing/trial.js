@@ -19,8 +19,8 @@ import { directFetch } from "./unmocked-fetch.js";
 /**
  * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject
  * @typedef {Object} IdleState the state of an idle trial: nothing happens in it before some time has passed
- * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will
- *   happen
+ * @property {number} dueAt when the first sleep or timeout ends, as `performance.now` gives it. A skip outdates it.
+ *   It is Infinity if nothing will happen
  * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
  * @property {RunInfo[]} runs the oldest first
  * @property {number} since when the trial was found idle, as `performance.now` gives it
@@ -58,6 +58,7 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.hosts = new TrialHosts(subject, diesAt, () => this.changes++);
+    // Ten minutes is the longest lease that a node grants.
     this.log = /** @type {Client} */ (
       /** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs: 600_000, takeoverMs: 600_000 }))
     );
@@ -106,8 +107,8 @@ export class Trial {
     // Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
     await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
-    const dues = dueTimesOf(open, heldRuns, since, aheadMs);
-    this.#idle = { dueAt: since + Math.min(...dues), hasRace: dues.length > 1, runs, since, changes };
+    const dueInMs = dueTimesOf(open, heldRuns, since, aheadMs); // for each sleep and each timeout
+    this.#idle = { dueAt: since + Math.min(...dueInMs), hasRace: dueInMs.length > 1, runs, since, changes };
     return this.isStillIdle ? this.#idle : undefined;
   }
 
@@ -167,6 +168,7 @@ export class Trial {
     host.attach(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
+    // With the option `declared`, the input after a decision keeps the fields of the first input.
     if (this.#subject.declared) Object.assign(run, { input: withFirstInput(run.input, run.firstInput) });
     const result = await this.hosts.callAgent(living, name, run);
     if (typeof result === "function" && name !== undefined)

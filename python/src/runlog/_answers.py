@@ -1,6 +1,8 @@
 """The public types of the cluster's responses. They are dicts with the fields of the HTTP API.
 
 Times are milliseconds. Python 3.10 has no NotRequired, so a private base class has the fields that are always there.
+
+"Answers" is an older word for responses. The file keeps that name, because pickles store the module of a class.
 """
 
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, overload

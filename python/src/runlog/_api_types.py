@@ -71,9 +71,13 @@ class RecordsPage(_RecordsPage, total=False):
     """GET /v1/runs/{id}/records. Only the first page has the fields about other runs."""
 
     earlier: list[JsonObject]
+    """If an unfinished earlier run has resumed the same interrupt: the steps of that run."""
     retried: list[JsonObject]
+    """For a retry: the records of the failed runs."""
     retriedCalls: list[str]
+    """The ids of the tool calls that the failed runs have made."""
     retriedResults: list[str]
+    """The ids of those calls whose results stay."""
 
 
 class ThreadRecord(EventEnvelope):
@@ -126,15 +130,15 @@ class LeasedRun(TypedDict, total=False):
     scheduledAt: int
 
     # The cluster's time, for `Clock`.
-    now: int | None
-    clock: int | None
-    leaps: int | None
-    skippedMs: int | None
+    now: int | None  # the time of the log
+    clock: int | None  # the time of day, which can be behind that
+    leaps: int | None  # how far the log's time has moved between the terms of leaders
+    skippedMs: int | None  # how far tests have moved the time forward
 
     # Only a claim has the others. With them, the host of a new run need not read it.
-    instance: str
-    waitedMs: int
-    stayMs: int | None
+    instance: str  # the name under which this host gives the run back
+    waitedMs: int  # the lease began at least this long after the request was sent
+    stayMs: int | None  # how long the host may keep the run while it only waits for children
     tail: int
     input: JsonObject
     messages: list[JsonObject]

@@ -65,7 +65,7 @@ async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: 
                 continue
             agent_of_run = run.get("agent") or None
             is_selected = agent_of_run == name and _has_prefix(run, prefix)
-            if is_selected and len(replays) != limit:
+            if is_selected and len(replays) != limit:  # always true if `limit` is None
                 replays.append(await _start_replay(host, run, agent, slots))
             else:
                 left_out_by_agent[agent_of_run] += 1
@@ -81,6 +81,7 @@ async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: 
 async def _start_replay(
     host: Host, run: JsonObject, agent: Agent, slots: asyncio.Semaphore
 ) -> asyncio.Task[Finding | None]:
+    """Starts a replay when one of the slots for parallel replays is free. The replay says when it frees that slot."""
     await slots.acquire()
     replay = ReadOnlyReplay(host, run, agent)
     replay.slot_freed.add_done_callback(lambda _: slots.release())

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
+# The codes of a step that has timed out, of a run that has timed out, and of a step whose result cannot be stored.
 STEP_TIMEOUT = "step_timeout"
 RUN_TIMEOUT = "run_timeout"
 RESULT_NOT_STORED = "result_not_stored"
@@ -29,8 +30,8 @@ class RunlogError(Exception):
 class PublicError(Exception):
     """An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code`.
 
-    It also counts behind `raise ... from`, in a group, and in an uncaught step or child. The outermost one wins. Its
-    own cause stays private.
+    That also holds if it is inside the exception that ends the agent: as the cause in `raise ... from`, in an exception
+    group, or as the failure of a step or a child. Of several, the outermost one wins. Its own cause stays private.
     """
 
     def __init__(self, code: str, message: str) -> None:
@@ -41,7 +42,7 @@ class PublicError(Exception):
         self.message = message
 
     def __str__(self) -> str:
-        return str(self.args[-1])
+        return str(self.args[-1])  # the message, without the code
 
 
 @dataclass(frozen=True)

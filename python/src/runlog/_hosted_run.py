@@ -33,7 +33,9 @@ class Host:
     """Whether RUN_FINISHED gets what the agent returns."""
     tenant: Tenant
     around: Around | None = None
+    """The client's option `around`: a hook that encloses each agent and each attempt of a step."""
     global_hooks: bool = True
+    """The client's option that lets it set a task factory, and change `Thread` and `ThreadPoolExecutor`."""
     summarizes: bool = False
     """Whether the agent reads its conversation itself, after its summaries."""
     conversations: ConversationCache = field(default_factory=ConversationCache)
@@ -44,7 +46,8 @@ class HostedRun:
 
     def __init__(self, host: Host, held_run: HeldRun) -> None:
         self.host, self.held_run = host, held_run
-        # A run of `record` retries an append until its lease and its takeover time are surely over.
+        # A run without a claim comes from `record`. It retries an append until its lease and its takeover time are
+        # over, with a margin of 10 seconds.
         retry_timeout = held_run.retry_timeout if held_run.claim else host.leases.lease + host.leases.takeover + 10
         self.writer = RunWriter(host.appends, held_run, retry_timeout)
         self.journal: Journal | None = None

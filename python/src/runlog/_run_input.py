@@ -3,7 +3,9 @@
 A run that resumes an interrupt has two inputs: its own, which has the decision, and that of the first run, which began
 the work. For a TypedAgent, the run's own input inherits the fields that it lacks from the first one.
 
-A typed input is also converted to its class. A pydantic model gets back which of its fields were not set ("unset").
+A typed input is also converted to its class, by `read_input`. The JSON of a pydantic model also has the fields that the
+caller did not set, with their defaults. So a list of these "unset" fields is stored with the run, and `restore_input`
+marks them as unset again, in place.
 """
 
 import copy
@@ -30,8 +32,10 @@ def build_input(execution: Execution, own_json: JsonObject, run_id: str) -> Any:
             return _own_input(execution, own_json)
         except TypeError as error:
             raise TypeError(f"the input has only the fields of the decision: {_WHY_UNKNOWN}. So {error}") from error
+    # `messages` is not inherited, because the conversation has them already.
     inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
     value = read_input(copy.deepcopy(inherited) | own_json, execution.typed_agent)
+    # Restore the unset fields in two parts: for the inherited fields from the first run, and then for the run's own.
     restore_input(value, journal.first_input, journal.first_unset, without={*own_json, "messages"})
     return _with_own_unset(execution, own_json, value)
 
@@ -54,7 +58,8 @@ def _own_input(execution: Execution, own_json: JsonObject) -> Any:
 def _with_own_unset(execution: Execution, own_json: JsonObject, value: Any) -> Any:
     """Restores which fields of the run's own input were not set.
 
-    Its metadata says that, but a deferred child has none.
+    The run's metadata lists them. A deferred child (a run that `run.defer` has created) has no metadata. For it, the
+    host has read that list into `journal.first_unset`. After a decision, that attribute belongs to the first run.
     """
     journal = execution.journal
     of_deferred_child = None if journal.has_decisions else journal.first_unset

@@ -1,4 +1,9 @@
-"""The steps that shorten a long conversation. The node says when one is due, and what it covers."""
+"""Shortens a long conversation with summaries, before the agent starts.
+
+The host reads the conversation with the limits of `Summarize`. If it is too long, the node's response has the field
+`nextSummary` with the messages to summarize: a summary is "due". The host writes it in a step, and reads again, until
+none is due. The agent then gets the newest summary and the turns after it.
+"""
 
 import functools
 import itertools
@@ -41,7 +46,8 @@ class Summarize:
 def summarizing(agent: Agent, options: Summarize | None, *, trusts_claims: bool = False) -> Agent:
     """Returns an agent that first writes the summaries that are due, and then gets the short conversation.
 
-    `trusts_claims` says that the claims ask for summaries, so that a conversation in a claim is short already.
+    A claim is the request with which `serve` gets runs. `trusts_claims` says that it asks for the summarized
+    conversation, so that the `messages` in its response need no further summary.
     """
     if options is None:
         return agent
@@ -68,17 +74,22 @@ class _Summaries:
         self._newest: JsonObject | None = None  # the result of the newest summary's step
 
     async def shorten(self, is_summarized: bool) -> None:
-        """Repeats the summaries of earlier hosts, and writes those that are due."""
+        """Replays the summary steps of earlier hosts, and writes the summaries that are due.
+
+        `is_summarized` says that the execution already has the short conversation, from its claim.
+        """
         execution, journal = self._execution, self._execution.journal
         begun = {*journal.attempt_counts, *journal.finished}
         # A new summary may only come before the agent's first step, and not in a run that resumes an interrupt.
         may_begin = not journal.has_decisions and all(name.startswith(SUMMARY_STEP) for name in begun)
+        # Later reads of the prompt, as for a framework's history, must also get the short conversation.
         execution.branch_query["summarized"] = True
         for number in itertools.count(1):
+            # If an earlier host has begun the step with this number, call it in any case. Otherwise ask the node.
             due = None
             if f"{SUMMARY_STEP}#{number}" not in begun:
                 if is_summarized and not self._newest:
-                    return
+                    return  # no summary is newer than the conversation from the claim
                 branch = await self._read(self._limits if may_begin else {})
                 if not (due := branch.get("nextSummary")):
                     self._use_branch(branch)
@@ -100,9 +111,11 @@ class _Summaries:
         return {"runId": self._execution.held_run.run_id, "messageId": id}
 
     async def _read(self, limits: JsonObject) -> JsonObject:
+        """Reads the summarized conversation. With `limits`, the node also says whether a summary is due."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
         run_id, query = held_run.first_run_id, limits | {"summarized": True}
         if self._newest:
+            # End the conversation directly after the newest summary (`atSummary`), instead of at an offset (`at`).
             run_id = self._newest["runId"]
             query |= {"at": None, "atSummary": self._newest["messageId"]}
         return await self._conversations.read_branch(
@@ -110,7 +123,10 @@ class _Summaries:
         )
 
     def _use_branch(self, branch: JsonObject) -> None:
+        """Makes the summarized conversation the one that the agent gets, now and in later reads."""
         execution = self._execution
         execution.branch_query |= {"head": branch["runId"], "at": branch["offset"]}
+        # For a retry, `_read` has read up to an earlier run. So `runIds` lacks the retry, and only the messages count.
         execution.branch = {"messages": branch["messages"]} if execution.held_run.is_retry else branch
+        # An earlier run may have resumed the same interrupt and executed tools. Add the results that are missing.
         execution.journal.earlier_steps.add_results(branch["messages"])

@@ -72,6 +72,7 @@ class LastingContexts:
         """Returns whether an earlier host has begun the run without the step. A deploy can turn the option on."""
         scopes = self._execution.scopes
         names = (name.rpartition("/")[2] for name in scopes.order().recorded)
+        # `is_next` is False if the replay has recorded steps left, and `%context` is not among them.
         return not scopes.is_next(_STEP) and any(name.startswith(_STEPS_OF_INVOKE) for name in names)
 
     async def _perform(self, context: object) -> None:
@@ -148,6 +149,7 @@ class LastingContexts:
         run_ids: list[str] = execution.branch["runIds"]
         if held_run.first_run_id in run_ids:
             run_ids = run_ids[: run_ids.index(held_run.first_run_id)]
+        # Each context object has its own step `%context`. One of these steps is the one that is running now.
         context_steps = [name for name in execution.journal.attempt_counts if _is_context_step(name)]
         if len(context_steps) > 1:
             return [*run_ids, held_run.run_id]
@@ -180,8 +182,9 @@ def _is_context_step(name: str) -> bool:
 def _changes_in(run_id: str, records: list[JsonObject], *, has_step: bool) -> Iterator[_StoredChanges]:
     """Yields the changes that the tools of a run have stored. `has_step` says whether the run has `%context`.
 
-    Changes that are marked with `lasts` always count. Unmarked ones count only in a run without that step, and not
-    inside an inner agent, which can have a context of its own.
+    A tool's record has the field `lasts` if its context was lasting. Those changes always count. Other changes count
+    only in a run without `%context`, as from before the option was turned on. Even there they do not count inside the
+    step of an inner agent (`%agent:…`), which can have a context of its own.
     """
     for record in records:
         stored = object_in(record, "context")

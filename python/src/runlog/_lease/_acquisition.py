@@ -49,6 +49,7 @@ class LeaseRequests:
         """Creates a run with a lease."""
         requested_at = time.monotonic()
         body = without_none({"runId": wanted.run_id, "threadId": wanted.thread_id, **wanted.new_run_fields})
+        # `retries` tells the cluster that this host can continue a failed run.
         body |= {**self._lease_fields(), "takeoverMs": milliseconds(self._takeover), "retries": True}
         key = {"Idempotency-Key": uuid.uuid4()}
         run = await self._nodes.send(
@@ -58,7 +59,8 @@ class LeaseRequests:
 
     async def take_over_or_create(self, run_id: str, wanted: WantedRun, wait: float) -> GrantedLease:
         """Gets the lease of a run that may exist already."""
-        # A ticket for one thread may acquire a run of it, but may not name a run when it creates one.
+        # Read the run first, instead of trying to create it. A ticket (a short-lived credential) for one thread may
+        # acquire a run of that thread, but may not choose the id of a new run.
         run = await find_run(self._nodes, run_id, retry_timeout=_retry_timeout_for(wait))
         if run is None:
             if wanted.agent is not None:
@@ -89,6 +91,7 @@ async def retry_while_busy(acquire: Callable[[float], Awaitable[HeldRun]], wait:
         try:
             return await acquire(max(0.0, deadline - time.monotonic()))
         except RunlogError as error:
+            # The request was retried already. Callers get one code for all cases in which the cluster does not work.
             if error.code in ("unavailable", "outcome_unknown"):
                 raise RunlogError("unreachable", error.detail, error.problem) from error
             if not _is_busy(error) or time.monotonic() >= deadline:

@@ -3,6 +3,9 @@
 Few requests should carry many events. So a small event joins the last append of the queue, and a delta of a text is
 merged into the delta before it. An append is "sealed" when it takes no more events. That happens at the latest when it
 is sent, because a repeated request must have the same events.
+
+A "commit" is an append of its own, whose caller waits until it is stored. The "head" of a delta is the JSON of its
+event up to the text (`delta_head`), so the deltas of one message have the same head.
 """
 
 import asyncio
@@ -85,7 +88,10 @@ class AppendQueue:
 
     @property
     def has_only_text(self) -> bool:
-        """Whether the queue has only a small append that ends with text, was never sent, and has no waiter."""
+        """Whether the queue has only a small append that ends with text, was never sent, and has no waiter.
+
+        Such an append is not urgent, so it can wait for a batch with the text of other runs.
+        """
         if len(self._appends) != 1:
             return False
         append = self.oldest

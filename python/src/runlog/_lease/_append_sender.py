@@ -3,6 +3,8 @@
 A run has one request in progress at a time. Its sequence number lets a node recognize a retry. Usually a task works
 through the queue. But if the client is busy and the queue has only text, the sender waits for the `AppendBatcher`,
 which sends the text of many runs together. Meanwhile further deltas are merged into that text.
+
+An append is "sealed" when it is first sent. It then takes no more events, because a retry must have the same ones.
 """
 
 import asyncio
@@ -26,7 +28,10 @@ REJECTIONS = ("invalid_event", "too_large")
 
 
 class AppendSender:
-    """Works through an `AppendQueue`, in the event loop of its run. It is also a `BatchedAppend`."""
+    """Works through an `AppendQueue`, in the event loop of its run.
+
+    While it waits for a batch, the batcher calls its methods `on_batch_send` and `on_batch_result`.
+    """
 
     def __init__(self, batcher: AppendBatcher, queue: AppendQueue, held_run: HeldRun, retry_timeout: float) -> None:
         self._batcher, self._queue, self._held_run, self._retry_timeout = batcher, queue, held_run, retry_timeout
@@ -73,7 +78,7 @@ class AppendSender:
             await asyncio.wait([self._sending])
 
     def on_batch_send(self) -> bytes | None:
-        """See `BatchedAppend`."""
+        """Is called when the batch is sent. Returns the run's line in it, or None if the run has left the batch."""
         self._is_in_batch_queue = False
         if not (self._can_send() and self._queue.seal_if_only_text()):  # the queue has changed during the wait
             self.start()
@@ -84,7 +89,7 @@ class AppendSender:
         return batch_line(self._held_run.run_id, self._numbers(), _array_of(append.events))
 
     def on_batch_result(self, result: AppendResult | None) -> None:
-        """See `BatchedAppend`. Without a result, the append stays sealed, and a task sends it again."""
+        """Is called when the batch is over. Without a result, the append stays sealed, and a task sends it again."""
         assert self._sending is not None
         if self._sending.cancelled():  # by `close`
             return
@@ -119,7 +124,9 @@ class AppendSender:
                     # After too_large, the host can still end the run.
                     self._stop_run(error, is_lasting=error.code != "too_large")
                     return
-                if oldest.includes_next:  # send the two appends apart, so that only the cause fails
+                # The request had two appends, and the log has rejected them together. Send them apart, so that only the
+                # cause fails.
+                if oldest.includes_next:
                     oldest.includes_next = False
                     continue
                 _report_rejection(oldest, error)
@@ -132,6 +139,7 @@ class AppendSender:
                 return
 
     async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
+        """Sends one request. `was_batched` says that a batch had these events before, and may have stored them."""
         numbers, body = self._numbers(), _array_of(events)
         sent_at = time.monotonic()
         result = await self._batcher.send(
@@ -140,6 +148,8 @@ class AppendSender:
             body,
             retry_timeout=self._retry_timeout,
             extra_time=partial(self._held_run.extra_retry_time, sent_at),
+            # If a proxy rejects the append, the client can store a "fence" under its sequence number, so that no
+            # delayed attempt is stored later. That uses the number up.
             on_fence=self._next_sequence,
             was_batched=was_batched,
         )

@@ -26,7 +26,7 @@ class RunWriter:
     def __init__(self, appends: AppendBatcher, held_run: HeldRun, retry_timeout: float) -> None:
         self.held_run = held_run
         self.commits = 0
-        """How often somebody has begun to wait for an append."""
+        """Counts the commits. The inbox step compares it, to notice that another step has begun one meanwhile."""
         self._queue = AppendQueue(held_run)
         self._sender = AppendSender(appends, self._queue, held_run, retry_timeout)
         self._loop_thread = threading.get_ident()
@@ -52,10 +52,11 @@ class RunWriter:
             self._in_loop(self._sender.start)
 
     def stream_delta(self, source: str, head: bytes, delta: str) -> None:
-        """Like `stream`, for a delta of a message. `head` is the result of `delta_head`.
+        """Like `stream`, for a delta of a message.
 
-        The delta joins the source's last one, if that belongs to the same message and is not sent yet. So it can
-        overtake the text of parallel steps, but no other event.
+        `source` names who writes the text, such as a step. `head` is the JSON of the event up to its text (see
+        `delta_head`). The delta is merged into the source's last one, if that belongs to the same message and is not
+        sent yet. So it can overtake the text of parallel steps, but no other event.
         """
         if self._queue.add_delta(source, head, delta):
             self._in_loop(self._sender.start_or_join_batch)
@@ -81,15 +82,19 @@ class RunWriter:
     async def commit(self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
 
-        If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the run has stopped, it raises
-        CancelledError, so that no handler of the agent carries on.
+        `first` computes further events for the start of the append. It is called when all earlier events are stored.
+
+        If the log rejects the events, this raises a RunlogError with the code `invalid_event` or `too_large`. If the
+        run has stopped, it raises CancelledError, so that no handler of the agent carries on.
         """
         self.held_run.raise_if_stopped()
         await self._enqueue(events, first)
         self.held_run.raise_if_stopped()
 
     async def commit_inbox(self, events: Sequence[JsonObject | bytes]) -> asyncio.CancelledError | None:
-        """Like `commit`, for an append that takes the queued runs of the inbox. It can have several large events.
+        """Like `commit`, for the append with which `run.inbox` takes new messages out of the thread's queue.
+
+        The node has chosen these events, so their size is not checked. Several of them can be large.
 
         If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
         """

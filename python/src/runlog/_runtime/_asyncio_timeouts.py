@@ -35,4 +35,5 @@ def has_timeout(held_run: HeldRun) -> bool:
 
 
 def _ends_a_wait(callback: Any) -> bool:
+    # A TaskCancel is this package's wrapper of `task.cancel`, as in `loop.call_later(60, task.cancel)`.
     return getattr(callback, "__name__", None) in _CALLBACKS or isinstance(callback, TaskCancel)

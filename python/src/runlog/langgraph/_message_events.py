@@ -4,7 +4,11 @@ These messages can differ from the texts that the node's models have streamed, b
 or write a message without a model. So each streamed text is ended, replaced or withdrawn here.
 
 The *chat* is the `messages` of the outermost graph. A *worker* is a subgraph whose messages are not part of the chat.
-A *hidden* message is one that readers do not get. A *namespace* here names the node's graph.
+A *subagent* is a subgraph whose events carry a `subagentRunId`. A *hidden* message is one that readers do not get. A
+*namespace* here names the node's graph.
+
+An *unsaved reply* is a streamed text that its node has not written as a message, such as the output of a guardrail.
+Readers keep it only until the graph has a real reply.
 """
 
 from collections.abc import Sequence
@@ -42,8 +46,10 @@ class MessageEvents:
     _execution: Execution
     _unsaved_replies: UnsavedReplies
     _subgraphs: Subgraphs
+    """Knows whether the graph has a chat, and which of its subgraphs are subagents."""
     _hidden_messages: HiddenMessages
     _tracker: MessageTracker
+    """Knows the messages that were published or hidden before."""
     _published_result_ids: set[str | None]
     """The ids of results that readers have from an earlier run."""
     _has_reply: bool = False
@@ -68,7 +74,7 @@ class MessageEvents:
                     events += result
                 elif correction := self._tracker.replaced_result(namespace, message):
                     changes.corrections.append(correction)
-        events += self._end_unwritten_replies(replies, has_message=has_message)
+        events += self._end_replies_without_message(replies, has_message=has_message)
         return ReaderUpdate(events, changes.corrections)
 
     def result_events(
@@ -111,9 +117,11 @@ class MessageEvents:
         """Returns the events that end the text of a message, and those of its tool calls."""
         visible = visible_form(written.message)
         self._has_reply |= bool(visible.text)
+        # `has_stayed` finds an unsaved reply with this text, which an earlier run of the turn has left.
         if not (reply or visible.calls) and self._unsaved_replies.has_stayed(visible.text):
             return []  # readers have this text from an earlier run, for example as a draft that is approved now
         subagent = self._subgraphs.subagent_at(namespace)
+        # A worker's message gets a mark, so that a later turn can keep it out of the graph's input.
         metadata = None if written.is_in_chat or subagent else WORKER_METADATA
         live = self._message_with(visible.text, subagent, reply)
         events = [event for call in visible.calls for event in call.events(live.id, metadata)]
@@ -123,13 +131,13 @@ class MessageEvents:
         """Returns the streamed message if it has this text. Otherwise a new message replaces it."""
         if reply and "".join(reply.deltas) == text and reply.message.subagent == subagent:
             return reply.message
-        if reply:  # the model did not stream, the node has changed its text, or the text of a subagent moves
+        if reply:  # the model did not stream, the node has changed the text, or it was streamed for another subagent
             reply.message.withdraw()
         live = new_reply_message(self._execution, subagent)
         live.write_whole(text)
         return live
 
-    def _end_unwritten_replies(self, replies: list[StreamedReply], *, has_message: bool) -> list[JsonObject]:
+    def _end_replies_without_message(self, replies: list[StreamedReply], *, has_message: bool) -> list[JsonObject]:
         """Returns the events that end the streamed texts that a node has not written as messages.
 
         `has_message` means that the node has written another assistant message for readers.
@@ -137,7 +145,8 @@ class MessageEvents:
         events: list[JsonObject] = []
         has_chat = self._subgraphs.has_chat
         for reply in replies:
-            # A text counts as a reply if its node returns nothing, or if there is neither a chat nor another message.
+            # The text counts as a real reply if it is the node's only result (`is_output`), or if there is neither a
+            # chat nor another message. Otherwise it is an unsaved reply.
             if reply.is_output or not (has_message or has_chat):
                 events += reply.message.end(WORKER_METADATA if has_chat else None)
                 self._has_reply |= reply.message.started

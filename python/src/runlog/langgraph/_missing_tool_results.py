@@ -2,6 +2,9 @@
 
 That run has stopped during the calls, or the user has sent a new message instead of a decision. Models reject a call
 without a result, and a frontend would show it as running forever.
+
+So each result goes to two places: into the graph's messages for the model, and into the run's log for readers, which is
+called "publishing". A result has the text `MISSING_RESULT` if the conversation has none for its call.
 """
 
 import uuid
@@ -23,8 +26,13 @@ from ._state_store import StateStore
 
 
 async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> None:
-    """Publishes those of the results for open calls that readers lack. It first corrects outdated ones in place."""
+    """Publishes those of the results for open calls that readers lack.
+
+    It also changes `results` in place: an outdated result (see `_is_outdated`) becomes the error "interrupted".
+    """
     execution = saver.store.execution
+    # A run can resume an interrupt, start tools, and fail. These are the calls of such runs that the graph has no
+    # result for, by their ids.
     started_after_decision = (await ReopenedInterrupts.read(saver)).calls().open if results else {}
     published_calls = _published_calls(execution)
     events = []
@@ -56,12 +64,13 @@ async def close_calls_of_subgraphs(saver: Saver, closed_call_ids: set[str]) -> N
         if namespace == OUTERMOST:
             continue  # it gets its results with the input
         if "messages" not in saved.values or state.paused_in[thread_id, namespace] != last_run:
-            continue
+            continue  # it has no messages, or has paused in an older run than the last one
         messages = saver.load(saved.values["messages"])
         results = await _close_calls(saver, messages, closed_call_ids)
         if results:
             values = saved.values | {"messages": saver.dump([*messages, *results])}
-            # An operation with the id of an existing checkpoint replaces that checkpoint.
+            # Store the checkpoint again with the longer messages. The operation has the same id, so it replaces the
+            # old checkpoint. `GraphState.apply` lists the fields of each operation.
             await store.commit(
                 [["checkpoint", thread_id, namespace, checkpoint_id, saved.parent_id, saved.body, values]]
             )
@@ -86,9 +95,10 @@ async def _close_calls(saver: Saver, messages: Any, closed_call_ids: set[str]) -
 
 
 def _is_outdated(result: ToolMessage, started: StartedCall | None) -> bool:
-    """Reports whether a failed run has started the call again after this result, and was cut off.
+    """Reports whether a result is older than an execution of its tool that was cut off.
 
-    The tool may have had its effect, so an older result, such as a denial, would mislead the model.
+    For example, a call is denied, and that run fails. The person then approves the call, and the next run is cut off
+    inside the tool. The tool may have had its effect, so the denial would mislead the model.
     """
     was_cut_off = started is not None and not (started.result or started.error)
     return was_cut_off and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT)

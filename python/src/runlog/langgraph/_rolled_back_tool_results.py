@@ -29,6 +29,7 @@ def message_id_of(call_id: str, effect: JsonObject) -> str:
 def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[JsonObject]) -> Any:
     """Returns the result of a call that does not run again. `stored` is what its tool has returned, or None."""
     if stored is None:  # the tool has raised, was cancelled or was cut off, so the model gets an error
+        # `result_for` returns the conversation's result for the call, or else one with the text INTERRUPTED.
         cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
         content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
         stored = ToolMessage(content, tool_call_id=call_id, status="error")
@@ -48,13 +49,18 @@ def overwrite(rejection: BaseMessage | JsonObject, result: ToolMessage) -> None:
 
 
 def settle_operations(written: Iterable[Any], effects: dict[str, JsonObject]) -> list[Operation]:
-    """Returns a `settle` operation for each effect whose result is among the writes of a node."""
+    """Returns a `settle` operation for each effect whose result is among the writes of a node.
+
+    An operation is a change of the graph's stored state. This one removes the effect from that state.
+    """
     ids = {field_of(message, "id") for message in messages_in([*written])} if effects else set()
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 
 def insert_taken_back(messages: list[Any], last_id: str, taken_back_messages: list[BaseMessage]) -> bool:
-    """Inserts rolled-back messages in place, after `last_id` (the last message before the interrupt) and its results.
+    """Inserts the messages that a rollback has removed ("taken back") into `messages`, in place.
+
+    They go after `last_id`, which is the last message before the interrupt, and after its tool results.
 
     It returns False if that is too early: `last_id` is still the last message, or its tool calls lack results. A node
     may then still treat the last message as the subject of the interrupt.

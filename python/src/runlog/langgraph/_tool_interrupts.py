@@ -1,7 +1,11 @@
 """Stores the interrupts that tools raise, and gives each tool the decisions on its own interrupts.
 
 A tool that has called `interrupt()` runs from its start after the decision. So it needs the decisions on all its
-earlier interrupts again, followed by the new one.
+earlier interrupts again, followed by the new one. LangGraph calls them "resume values", and gives the n-th one to the
+n-th `interrupt()`.
+
+`call.key` identifies a tool call across hosts and runs. All interrupts of a call have the same id, which is a hash of
+that key. The `Saver` is the checkpointer, which stores the graph's state in the log as a list of operations.
 """
 
 from collections import defaultdict
@@ -35,24 +39,27 @@ class ToolInterrupts:
         self._raised_by_node: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
 
     def resume(self, call: DurableCall) -> Resumption:
-        """Puts the resume values of a call into its config."""
+        """Prepares a call for an attempt: it puts the call's resume values into its config."""
         stored = self._saver.store.state.tool_resume_values.get(call.key)
         resume_values = self._saver.load(stored) if stored else []
-        id = interrupt_id(call.key)
-        if id in self._decisions:
-            resume_values.append(self._decisions[id])
+        hashed_key = interrupt_id(call.key)
+        if hashed_key in self._decisions:
+            resume_values.append(self._decisions[hashed_key])
         # Each call numbers its subgraphs from a hash of its key, so that parallel calls never share a subgraph's state.
-        first_subgraph = int(id[:12], 16)
+        first_subgraph = int(hashed_key[:12], 16)
+        # `renumber` replaces LangGraph's counters of interrupts and subgraphs in the config, for this call only.
         next_interrupt = renumber(call.request.runtime.config, resume_values, first_subgraph=first_subgraph)
         return Resumption(resume_values, next_interrupt)
 
     async def store(self, call: DurableCall, error: GraphInterrupt, resumption: Resumption) -> None:
         """Stores that a tool has paused, with the resume values that it has used."""
+        # LangGraph derives an interrupt's id from its node, which parallel calls share. Use the id of the call instead.
         interrupts = [
             interrupt_of_call(interrupt, call.namespace, resumption.next_interrupt, call.key)
             for interrupt in error.args[0]
         ]
         ids = [interrupt.id for interrupt in interrupts]
+        # `tool_pause` stores the resume values for the next attempt. `ask` stores which interrupts the call has raised.
         pause = ["tool_pause", call.key, self._saver.dump(resumption.resume_values)]
         await self._saver.store.commit([pause, ["ask", ids]])
         # The call's decision is now among the stored resume values. It must not resume the new interrupt, too.

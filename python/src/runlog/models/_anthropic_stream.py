@@ -45,7 +45,7 @@ def finished_block(merged_block: JsonObject) -> JsonObject:
             block[text_field] = (block.get(text_field) or "") + delta[text_field]
         elif delta.get("citation"):
             block["citations"] = [*(block.get("citations") or ()), delta["citation"]]
-        else:
+        else:  # any other delta, such as the signature of a thinking block, sets fields of the block
             block |= without_none(without(delta, "type"))
     return block
 

@@ -84,6 +84,7 @@ class ApiFormat(ABC):
     name: ClassVar[str]
     provider: ClassVar[str]
     delta_patterns: ClassVar[DeltaPatterns]
+    """Describes the deltas of a stream, so that consecutive ones can be merged for the step record."""
     has_event_names: ClassVar[bool] = False
     """Whether each server-sent event has an `event:` line with the frame's type."""
     end_marker: ClassVar[str | None] = None
@@ -154,4 +155,8 @@ class ApiFormat(ABC):
 
     @abstractmethod
     def usage(self) -> list[JsonObject]:
-        """Returns the tokens so far for each pass of a model, with the names of AG-UI. Unknown fields are None."""
+        """Returns the tokens so far, with the field names of AG-UI. Unknown fields are None.
+
+        The list usually has one entry. It has more if the provider has called models several times for the reply, as
+        Anthropic does for a compaction.
+        """

@@ -4,8 +4,12 @@
 2. The step fetches the reply. If an earlier host has finished the step, nothing is sent.
 3. The reply's tool calls are registered, so that a durable tool can find the tool call for which it runs.
 
-A "silent" reply is stored, but kept out of the conversation. `execution.singleton(SomeClass)` returns the run's only
-instance of that class.
+A "silent" reply is stored, but kept out of the conversation. The "extras" of a reply are its calls of the provider's
+built-in tools, its sources and its files. A tool call has two ids: the provider's, and the one in the log, which must
+be unique. `execution.singleton(SomeClass)` returns the run's only instance of that class.
+
+With `background: true`, OpenAI responds at once with the status "queued". The program then asks again and again whether
+this "background response" has ended. Each such request is a "poll", and has `request.polled_response`.
 """
 
 import asyncio
@@ -74,7 +78,7 @@ class _ModelCall:
         self._scope = self._scopes.current()
         self._extra_events = execution.singleton(ExtraEvents)
         self._tool_results: list[SentResult] = []
-        if request.polled_response:  # a poll follows the request that began the background response
+        if request.polled_response:  # a poll is silent if the request that began its response was
             self._is_silent = request.polled_response["isSilent"]
         else:
             self._is_silent = settings.is_silent or self._scopes.is_in_tool()
@@ -104,6 +108,7 @@ class _ModelCall:
         if stored.get("signedWith") != setup:
             # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
             self._execution.singleton(EarlierThinking).expect_stale(stored)
+        # Large extras do not fit into the append of the step record, so they follow it now.
         await self._extra_events.write_deferred(self._request, stored)
         return stored
 
@@ -117,6 +122,8 @@ class _ModelCall:
         self._scopes.used_call_ids.update(call_by_log_id)
         pairing = self._execution.singleton(ResultPairing)
         pairing.expect(self._request.new_reader(), stored, position_of(self._tool_results))
+        # Parallel agents can get equal tool calls, and a tool could take the call of the wrong agent. So wait until
+        # the tools of earlier equal calls have begun.
         await let_equal_calls_begin(call_by_log_id.values(), self._scopes.free_calls)
         self._scopes.expect(self._expected_calls(stored, call_by_log_id))
 
@@ -130,11 +137,12 @@ class _ModelCall:
     async def _run_attempt(self, attempt: Attempt) -> StoredReply:
         request = self._request
         attempt.is_model_call = True  # so that requests inside it get no steps of their own
+        # The program runs some built-in tools itself, such as a shell. Their results come with the next request.
         await self._extra_events.store_results_in(request.body)
         if not request.polled_response:
             self._record_prompt(attempt)
         reply = await fetch_reply(self._execution, request, attempt, self._send, is_silent=self._is_silent)
-        stored = reply | attempt.prompt_mark
+        stored = reply | attempt.prompt_mark  # the fields that `_record_prompt` has set
         is_published = "messageId" in stored
         if self._tool_results and is_published and calls_in(request, stored):
             # Store how far the conversation had advanced. A later host then knows that the tool results in this
@@ -152,7 +160,10 @@ class _ModelCall:
             self._execution.store_instructions(attempt.name, {"model": model, **body})
 
     def _is_new_reply(self, stored: StoredReply) -> bool:
-        """It is not if a background response of OpenAI is unfinished, or if an earlier poll has found it finished."""
+        """Returns whether this step has brought the model's reply, so that its tool calls must be registered.
+
+        Of all requests for one background response, that is only the first one that finds it ended.
+        """
         if "background" in stored:
             return bool(stored["background"].get("hasEnded"))
         return not self._request.polled_response
@@ -160,10 +171,10 @@ class _ModelCall:
     def _expected_calls(self, stored: StoredReply, call_by_log_id: dict[str, ToolCall]) -> list[ExpectedCall]:
         """Returns the tool calls, each with its id in the log and with the provider's id, which the library sees."""
         provider_calls = [*call_by_log_id.values()]
-        if "callIds" in stored:  # this field overrides the provider's ids
+        if "callIds" in stored:  # the log has other ids than the provider, so read the calls again without them
             provider_calls = calls_in(self._request, stored | {"callIds": None})
         now = time.monotonic()
-        reply_identity = object()
+        reply_identity = object()  # shows which calls come from the same reply
         return [
             ExpectedCall(log_id, call.id, call.name, call.arguments, self._is_silent, reply_identity, now)
             for log_id, call in zip(call_by_log_id, provider_calls, strict=True)

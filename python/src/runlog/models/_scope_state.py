@@ -3,7 +3,8 @@
 A model call registers the tool calls of its reply in the current scope. When the library then runs a durable tool, the
 tool looks for its tool call in the enclosing scopes, and "takes" it by beginning the step that is named after it.
 
-The full name of a step has the prefix of its scope, its name and a number: `plan#1/tool:c0#1`.
+The full name of a step has the prefix of its scope, its name and a number: `plan#1/tool:c0#1`. A parameter `step` is
+only the name: `tool:c0`.
 """
 
 import weakref
@@ -17,7 +18,8 @@ from .._steps._execution import Execution
 from ._expected_tool_calls import ExpectedCall
 from ._step_names import StepNames
 
-# The step of a tool is named `tool:…`, or `call:…` if its result is not part of the conversation.
+# The step of a tool is named `tool:…`, or `call:…` if its result is not part of the conversation. The step of a
+# summary counts as a tool, because its model calls are not part of the conversation either.
 _TOOL_STEP_PREFIXES = ("tool:", "call:", SUMMARY_STEP)
 
 
@@ -40,6 +42,7 @@ class ScopeStates:
 
     def __init__(self, execution: Execution) -> None:
         self.used_call_ids = {*execution.has_result_by_call_id}
+        """The ids that tool calls have in the log. A new call must get another one."""
         self._execution = execution
         self._prefix_by_begun_step: dict[str, str] = {}
         self.record_begun_steps()
@@ -74,7 +77,8 @@ class ScopeStates:
     def is_free(self, step: str) -> bool:
         """Returns whether the step of a tool call has been taken neither here nor in another scope, on any host."""
         scope = self.current()
-        return step not in scope.taken_steps and self._prefix_by_begun_step.get(step, scope.prefix) == scope.prefix
+        is_taken_here = step in scope.taken_steps
+        return not is_taken_here and self._prefix_by_begun_step.get(step, scope.prefix) == scope.prefix
 
     def take(self, step: str) -> None:
         """Records that the caller begins the step of a tool call."""

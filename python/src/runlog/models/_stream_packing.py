@@ -17,6 +17,7 @@ from .._api_types import JsonObject
 # A reference is an object with only this field, whose value is a path into the merged reply.
 _REFERENCE_FIELD = "runlog.same"
 _MAX_SHORT_LENGTH = 300  # the compression takes care of shorter values
+# A step record has a size limit. So the frames are not stored if they exceed these, before or after the compression.
 _MAX_CHARACTERS = 4_000_000
 _MAX_COMPRESSED_BYTES = 300_000
 
@@ -37,6 +38,7 @@ def pack_frames(frames: list[JsonObject], merged_reply: list[JsonObject]) -> str
     def reference_to(value_json: str, _: _Path) -> JsonObject | None:
         return {_REFERENCE_FIELD: path_by_json[value_json]} if value_json in path_by_json else None
 
+    # The first pass replaces nothing. It only records where the long values are in the merged reply.
     _replace_long_values(merged_reply, [], record_path)
     text = json.dumps(_replace_long_values(frames, [], reference_to))
     if len(text) > _MAX_CHARACTERS or f'"{_REFERENCE_FIELD}":' in json.dumps(frames):

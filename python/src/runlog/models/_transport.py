@@ -29,7 +29,7 @@ from ._request_sending import send_async, send_blocking
 
 _DEFAULT_RETRY: Retry = {"attempts": 5, "delay": 0.5}
 
-_AnyTransport: Any = object  # type checkers must accept it as each of the four kinds of transports
+_AnyTransport: Any = object  # for type checkers: it is a sync and an async transport, of both httpx and httpx2
 
 
 @deprecated("Use transport_for(run). Behind a shared queue, DurableTransport can give one user the reply of another.")
@@ -66,7 +66,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
     async def handle_async_request(self, request: Any) -> Any:
         """An asynchronous client calls this."""
         client = await self._clients.get_async(package_of(request))
-        parsed = None
+        parsed = None  # stays None if the request is no model call
         try:
             run = run_for_model_request() if may_call_model(request) else None
             if run:
@@ -75,6 +75,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not parsed:
             return await client.send(request, stream=True)
+        # A poll for a background response of OpenAI is not stored inside another step, or a retry of that step would
+        # replay "in_progress" forever. Only if it finds the response finished is it sent again, as a step.
         if is_poll_without_step(run, request, parsed):
             response = await client.send(request)
             if not is_finished(parsed, response):

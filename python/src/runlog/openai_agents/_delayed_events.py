@@ -32,6 +32,7 @@ class DelayedEvents:
 
     def __init__(self, execution: Execution) -> None:
         self.input_gate = InputGuardrailGate()
+        """Holds the agent's first reply back until the input guardrails have passed."""
         self.attempts: dict[str, Attempt] = {}
         """The attempts of the tools that have begun on this host, by the ids of their calls."""
         self.held_replies: list[JsonObject] = []
@@ -66,9 +67,9 @@ class DelayedEvents:
         for reply in self.held_replies:
             await self._publish_reply(reply)
         message = _message_of_error_handler(result)
-        # `is_next` is False during the replay of a host that went on without this step. Adding it would diverge.
+        # `is_next` is False if the earlier hosts went on without this step. Calling it now would break the replay.
         if message and self._execution.scopes.is_next(_REPLY_STEP):
-            await self._publish_reply(reply_value(None, "", [message.raw_item], None))
+            await self._publish_reply(reply_value(id=None, model="", output=[message.raw_item], usage=None))
 
     async def fail(self) -> None:
         """After an exception, cancels the waiting model calls, and gives the held results a placeholder."""

@@ -2,6 +2,9 @@
 
 The code that executes steps calls the hooks of `CrashProbe`, which normally do nothing. `RunProbe` implements them.
 A "line" is a location in the user's code, as ` (FILE:LINE)`.
+
+A "moment" says how far a step has come: "before" or "after" its function, after its first "text", while it "waits", or
+when its outcome is "stored". The moment "end" is just before the end of the run.
 """
 
 import asyncio
@@ -38,7 +41,7 @@ class RunProbe(CrashProbe):
         self._child_agent = child_agent
         self._begun_message_ids: set[str] = set()
         self._running_graph_nodes: list[str] = []
-        self._hosted_run = host.add_run(self.held_run)
+        self._hosted_run = host.add_run(self.held_run)  # the host's entry for the run, to release it at a crash
         self.held_run.probe = self
         # If a new host does not call a recorded step, the run fails after a grace period. A test should fail sooner.
         execution.fatal.has_short_grace = True
@@ -52,7 +55,8 @@ class RunProbe(CrashProbe):
         self.line_by_open_step[name] = line
         if not repeat:
             self._hosted_run.open_unrepeatable_steps.add(name)
-        if ordered:  # only then does a new host depend on the order of a loop
+        # A loop over a set has another order on a new host. That is a mistake if this step must be replayed in order.
+        if ordered:
             self.set_loops.check_current_task(self.held_run.loop, name + line)
         try:
             try:
