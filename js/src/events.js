@@ -55,11 +55,12 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
 ];
 
 /**
- * Returns the event with the result of a tool call. A string is stored as it is, and every other value as JSON.
+ * Returns the event with the result of a tool call. A string is stored as it is, and every other value as JSON. If the
+ * value has types that JSON lacks, such as bytes, the metadata lists them under `typesKey`.
  * @param {string} toolCallId
  * @param {unknown} value
  * @param {Metadata} [metadata]
- * @param {boolean} [exact] as for `encode`
+ * @param {boolean} [exact] preserves further types, such as Date, Map and Set
  */
 export function resultEvent(toolCallId, value, metadata, exact) {
   const { json: content, types } =

@@ -2,9 +2,10 @@
 // three parts: the call, the approval request and the approval response. It executes the call only if that response is
 // in the last message. The functions here find these parts, check them, and restore what the approver saw.
 //
-// `approved` (approved-call-checks.js) tracks these calls for the whole run. Its `reject` and `checkGiven` fail the
-// run, even if the agent catches the error. After `expect(call)`, the run also fails if it ends without that call's
-// result.
+// The parameter `approved` is the run's tracker of all its approved calls (approved-call-checks.js). This file uses:
+//   - `reject(call)`, which fails the run, even if the agent catches the error.
+//   - `checkGiven(call, …)`, which does the same if a name or an input is not the approved one.
+//   - `expect(call)`, after which the run fails if it ends without a result for that call.
 import { resultEvent } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
@@ -51,8 +52,10 @@ export function isApprovedIn(messages, { interrupt }) {
  *
  * For example, the conversation is: user message u1, a reply with the approved call c1, user message u2. Converted as a
  * whole, c1 would get the error "This call has no result". Converted in two halves, it gives: u1, c1 with its approval
- * request, the approval response, u2. Calls that u2 has implicitly denied would not count as denied without u2, so
- * they get explicit `denials`.
+ * request, the approval response, u2.
+ *
+ * The reply may also have a call c2 on which nobody has decided. By sending u2, the user has implicitly denied it. The
+ * first half lacks u2, so c2 gets an explicit result that denies it (`denials`).
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {import("../types.js").History} conversation
@@ -71,7 +74,8 @@ export async function promptOf(approved, calls, conversation, options) {
   const closedCall = calls.find((call) => !isApprovedIn(prompt, call));
   if (closedCall) throw approved.reject(closedCall);
 
-  // If the SDK executes none of the calls, no result will come before the later messages.
+  // The halves are needed only so that the SDK executes a call. If the browser or the provider executes all of them, no
+  // result will come before the later messages, so the conversation is converted as a whole.
   const executesNone = calls.every(({ name }) => runsElsewhere(options.tools?.[name]));
   if (executesNone) return toModelMessages(conversation, options);
 
@@ -145,6 +149,7 @@ export const idIn = (messages, call) => partsFor(messages, call).callPart?.toolC
 export function checkGivenCall(approved, call, messages) {
   const { request, callPart, isDue } = partsFor(messages, call);
   if (!isDue) return;
+  // Check both forms of the input (see `inputsOf`). They are compared as JSON values, as the log has them.
   for (const input of [callPart.input, request.inputSchemaInput ?? callPart.input]) {
     const given = { name: callPart.toolName, input: tryParseJson(encode(input ?? {}).json) };
     const approvedInputs = inputsOf(call);
@@ -206,7 +211,8 @@ export function expectCalls(approved, calls, { tools, prompt, messages = prompt 
     } else if (tool) {
       approved.expect(call);
     } else if (markOf(interrupt).input !== undefined && partsFor(given, call).isDue) {
-      // The SDK has requested this approval, but a deploy has removed the tool since then.
+      // The tool is missing. Only an approval request of the SDK stores `input` in its interrupt. So the SDK had the
+      // tool then, and a deploy has removed it since.
       approved.expect(call);
     }
   }

@@ -1,13 +1,16 @@
 // A ChatTransport of the AI SDK, with which `useChat` talks to runlog directly. The id of a chat is the id of its
-// thread. chat-request-queue.js sends and streams, and thread-watcher.js keeps the chat up to date. The edge cases are:
+// thread. chat-request-queue.js sends the messages of a chat, and streams their replies.
 //
-//   - A queued message that the user edits moves to the end of the queue.
-//   - A message that was too large or invalid stays in the chat, but the next request leaves it out.
-//   - After `stop()` or a message of another tab, `sendMessage` can end early with `isAbort`. `watch` then streams the
-//     reply.
-//   - Messages of the thread that the chat lacks stay in the conversation. `watch` replaces the initial messages of a
-//     thread that has begun.
-//   - A chat whose thread is deleted sends only its new message, until the cluster forgets the id.
+// The transport has two methods beyond the SDK's interface. `watch(chat)` loads the history, and keeps the chat up to
+// date with other tabs (thread-watcher.js). `loadOlder(chat)` adds older turns. The edge cases are:
+//
+//   - The user edits a message that waits in the thread's queue. It moves to the end of the queue.
+//   - The cluster rejects a message as too large or invalid. It stays in the chat, but the next request leaves it out.
+//   - After `stop()` or a message of another tab, `sendMessage` can end early, which the SDK reports as `isAbort`.
+//     `watch` then streams the reply.
+//   - The thread has messages that the chat has never got. A request does not remove them from the conversation.
+//   - A chat has initial messages, but its thread has begun already. `watch` replaces them with those of the thread.
+//   - The thread is deleted. The chat then sends only its new message, until the cluster forgets the thread's id.
 import { checkCount, timeoutOf } from "../options/value-checks.js";
 import { checkOptions, warnOfOptions } from "../options/option-checks.js";
 import { ChatRequests } from "./chat-request-queue.js";
@@ -22,7 +25,10 @@ import { ThreadWatcher } from "./thread-watcher.js";
 export function chatTransport(log, ...extra) {
   warnOfOptions("chatTransport", extra, "The ticket chooses the agent, and `body` of a request has further input");
   if (!log?._nodes) throw new TypeError("chatTransport: give the client that `runlog(urls)` returns");
-  /** @type {Map<string, ChatRequests>} */
+  /**
+   * The requests and the state of each chat, by its id.
+   * @type {Map<string, ChatRequests>}
+   */
   const conversations = new Map();
   const conversationOf = (/** @type {string} */ id) => {
     const conversation = conversations.get(id) ?? new ChatRequests(log, id);
@@ -30,6 +36,7 @@ export function chatTransport(log, ...extra) {
     return conversation;
   };
   return {
+    // Tells the SDK that `reconnectToStream` sends a reply from its start, so that it drops the part that it has.
     resumeStreamIsReplay: true,
     sendMessages: async (/** @type {any} */ request) => conversationOf(request.chatId).send(request),
     reconnectToStream: async (/** @type {any} */ { chatId, abortSignal }) => conversationOf(chatId).resume(abortSignal),

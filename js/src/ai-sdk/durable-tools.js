@@ -24,6 +24,7 @@ export function durableTool(loop, name, tool, repeat) {
     timeoutMs,
     // A running tool times out when the loop ends.
     endsWith: steps.signal,
+    // `toModelOutput` gets the result before it becomes JSON, so types such as Date and Map must survive a takeover.
     exact: tool.toModelOutput !== undefined,
     // `metadata` returns the metadata of the result event. With `watch`, the record stores what the tool changes in the
     // SDK's context objects.
@@ -34,8 +35,8 @@ export function durableTool(loop, name, tool, repeat) {
     const { toolCallId } = options;
     // This step stores the call's result. `executed` keeps the loop from storing it again when the SDK reports it.
     loop.executed.add(toolCallId);
-    // Without timeouts for single tools (`limitsTools`), an abort of the SDK's AbortSignal means that the whole loop
-    // ends. `endWith` makes `steps.signal` abort with it.
+    // `limitsTools` says that the SDK's own option `timeout` limits single tools. Without that, the SDK's signal aborts
+    // only when the whole loop ends, so `endWith` makes `steps.signal` abort with it.
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
     const earlierOutcome = steps.reuse(toolCallId); // this run may have executed an approved call already
     if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
@@ -50,6 +51,8 @@ export function durableTool(loop, name, tool, repeat) {
           const json = jsonOf(input);
           if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
           const { step } = attempt;
+          // `timeoutMs` is runlog's timeout, which aborts `step.signal`. That signal also follows the end of the loop,
+          // so the SDK's signal is needed beside it only for the SDK's own tool timeouts.
           let { abortSignal } = options;
           if (timeoutMs !== undefined) {
             abortSignal = loop.limitsTools ? AbortSignal.any([abortSignal, step.signal]) : step.signal;
@@ -71,7 +74,8 @@ export function durableTool(loop, name, tool, repeat) {
 export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
     const { toolCallId, providerMetadata } = failure.toolCall;
-    const runlog = providerMetadata?.runlog; // it has the original id, if that was too long for the log
+    // If the id of the call was too long for the log, this metadata has the original one. The repaired call keeps it.
+    const runlog = providerMetadata?.runlog;
     return loop.steps
       .step(
         `repair:${toolCallId}`,

@@ -78,6 +78,7 @@ function fromReply({ id: replyId, parts, metadata }) {
     if (type === "step-start") steps++;
     if (type === "step-start" || part.state === "input-streaming") return [];
     const id = `${replyId}-${index}`;
+    // Each "step-start" begins a model call of the reply. `step` is an id for the call that has sent this part.
     const position = { step: `${replyId}-${steps}`, index };
     const message = {
       id,

@@ -7,6 +7,9 @@
 //   - `fromTable`: the earlier messages are rows of the app's database. Those that the thread lacks are copied into it.
 //   - `fromPage`: the earlier messages are the frontend's list. The new message follows its end, even on an older
 //     branch.
+//
+// A *row* is a message in the app's database. *Logged* messages are UI messages that are built from the log. In the
+// examples, u1 is a user message, and a1 is its reply.
 import { isRestricted } from "../conversation/interrupt-options.js";
 import { sameCall } from "./frontend-decisions.js";
 import { withRows, keptBefore } from "./history-row-merge.js";
@@ -41,17 +44,24 @@ export function requestOf(nodes, posted, options) {
   return {
     chatId: posted.id,
     messages: [last],
-    // If `messages` are the table's rows, the app can pass the frontend's list in the field `posted`.
+    // `shown` is the frontend's list. If `messages` are the table's rows, the app can pass that list in the body's
+    // field `posted`.
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
+    // `endIn` finds the logged message after which the new one follows.
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
+    // `oldChat` returns the messages that an empty thread imports.
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast(post, trusted)],
+    // `edit` returns the conversation that the thread shall have: the logged messages, with the rows that they lack.
+    // `rewrite` has the current branch, and can turn a changed conversation into a new branch.
     async edit(logged, thread, rewrite) {
       checkAgainstLog(post, logged, thread, trusted);
       if (!fromTable) return logged;
 
+      // An edited user message replaces the logged messages from its position on. `kept` are those that stay.
       const isReply = last.role === "assistant";
       const kept = isReply ? logged : keptBefore(logged, last, later);
       if (!mayImportRows(post)) return kept;
+      // `missing` has the rows that the thread lacks, by their ids.
       const missing = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
       // An approval must stay on the branch of its interrupt. So rows are copied for a reply only if the log lacks it.
       const needsImport = isReply ? missing.has(last.id) : missing.size > 0;
@@ -112,14 +122,17 @@ function checkAgainstLog({ all, last }, logged, thread, trusted) {
  */
 function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
   if (trusted || last.role === "user") return last;
+  // The first copy of the reply is the one from the app's table. If the only copy came in the field `message`, the
+  // table lacks the reply, and its whole content would be the frontend's.
   const stored = all[earlier.length];
-  const isOnlyPosted = hasSeparateLast && earlier.length === all.length - 1;
-  if (!isMessage(stored) || isOnlyPosted) throw new Refusal(400, "The earlier messages lack this reply.");
+  const isOnlyFromFrontend = hasSeparateLast && earlier.length === all.length - 1;
+  if (!isMessage(stored) || isOnlyFromFrontend) throw new Refusal(400, "The earlier messages lack this reply.");
   return withDecisions(stored, last);
 }
 
 /**
- * If an old tab continues a reply, and the table has later rows, nothing is copied and no run starts.
+ * Reports whether missing rows may be copied into the thread. They may not if an old tab continues a reply, and the
+ * table has later turns. Then no run starts either.
  * @param {Post} post
  */
 function mayImportRows({ earlier, last, later }) {
@@ -137,8 +150,9 @@ function mayImportRows({ earlier, last, later }) {
 const usesQueue = (thread, onBusy) => thread.queued?.length || (onBusy === "enqueue" && thread.activeRun);
 
 /**
- * Returns the index after the last message that a frontend shows, or nothing if the log lacks it. A reply that has
- * failed or was stopped can be empty. Then only its user message has its id.
+ * Returns the index after the last message that a frontend shows, or nothing if the log lacks it. That message can be
+ * an empty reply that has failed or was stopped, and is not in the log. It is then found through its user message, from
+ * which `replyIdOf` gets the id of the reply.
  * @param {any[]} logged
  * @param {any[]} shown
  */

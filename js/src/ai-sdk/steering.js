@@ -3,6 +3,9 @@
 // Such a message is a queued run in the inbox of the current run. Before each model call, `Steering` takes the messages
 // from the inbox, and inserts them into the SDK's prompt. Each read of the inbox is a step, so a later host inserts the
 // same messages at the same points.
+//
+// A *loop* is one call of `invoke`, in which the SDK alternates between model calls and tools. Its *scope* is the code
+// that has called `invoke`: the agent, or the function of a step. One scope can run several loops.
 import { turn } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { stepsSymbol } from "../steps/scope.js";
@@ -10,7 +13,7 @@ import { toModelMessages } from "./to-model-messages.js";
 /** @import { Json, RecordContext, Steps } from "../types.js" */
 
 /**
- * The messages that loops have taken, for a later loop of the same scope.
+ * Returns the list of the messages that the loops of a scope have taken from the inbox. These loops share the list.
  * @type {(scope: object) => Json[]}
  */
 const takenIn = perObject(() => []);
@@ -89,13 +92,16 @@ export class Steering {
   }
 
   /**
-   * Returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
+   * Returns the new messages of the queued runs' inputs, for the model. A client of AG-UI sends its whole conversation
+   * with each input. So this drops what the model has already: the history, the messages that were taken before, and
+   * the part of the current reply that the client has seen.
    * @param {Json[]} inputs
    */
   async #newMessagesOf(inputs) {
     /** @type {Steps} */
     const steps = Reflect.get(this.#run, stepsSymbol);
-    // This is `run.history()`, except that an outdated approval fails the run.
+    // This is `run.history()`, which ends with the run's user message. It throws if the run approves a call that can no
+    // longer run. With `historyOf`, that fails the run even if the agent catches the error.
     const history = await steps.approved.historyOf(this.#run);
     const knownIds = new Set([...history.messages, ...this.taken].map(({ id }) => id));
     const { runId, retryOf } = this.#run;

@@ -19,6 +19,7 @@ export class StreamOutcome {
 
   /** @param {any} chunk a `tool-approval-request` */
   openApproval(chunk) {
+    // The SDK decides an automatic request by itself, so only the others need an interrupt.
     if (!chunk.isAutomatic) this.#approvals.set(chunk.approvalId, interruptOf(chunk));
   }
 
@@ -63,6 +64,7 @@ export class StreamOutcome {
       type: "RUN_FINISHED",
       ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
       ...(usage.length > 0 && { usage }),
+      // This gives the field `metadata`. The first argument goes below its key "ai-sdk", and the second to its top.
       ...metadataOf({ metadata: this.#metadata }, finishReason ? { finishReason } : undefined),
     };
   }

@@ -1,5 +1,9 @@
-// `submit` gets a frontend's whole list of messages. This file has the state of one such call, and the two requests
-// that each kind of call needs: one reads the thread and plans what the list means for it, and one creates the run.
+// `submit` gets a frontend's whole list of messages, which can bring a new message, an edit, or decisions on
+// interrupts. This file has what these cases share: the state of one call (`Request`), the first read, and the creation
+// of the run.
+//
+// A *plan* is the result of comparing the list with the thread: whether the list repeats a run, replaces earlier turns,
+// or adds to them (see posted-messages-plan.js).
 import { readBranch, readThread } from "../cluster/history.js";
 import { hasMessage, isUser } from "../conversation/turns.js";
 import { askAsAllowed } from "./ask.js";
@@ -16,7 +20,13 @@ import { readPlan } from "./posted-messages-requests.js";
  * @property {SubmitOptions} options
  */
 
-/** @type {Rules} */
+/**
+ * How `submit` reads a list:
+ * - `removesTurns`: logged turns after the end of the list are removed only if this frontend has received them.
+ * - `resultsForCalls`: the frontend may send results only for the tool calls that the agent has left to it.
+ * - `dismissesInterrupts`: a new message does not cancel the interrupts of the turns that stay.
+ * @type {Rules}
+ */
 const rules = { removesTurns: "ifShown", resultsForCalls: "pending", dismissesInterrupts: false };
 
 /**
@@ -31,6 +41,7 @@ export async function readAndPlan({ log, list, options }) {
   if (newest.messages.some((message) => !isUser(message) && hasMessage(list.sending, message.id))) {
     throw new TypeError("runlog: a user message of submit has the id of a message with another role");
   }
+  // A plan needs each branch in the format of the list. Here both have AG-UI messages, so they stay as they are.
   const convert = (/** @type {Branch} */ branch) => ({ branch, logged: branch.messages });
   const plan = await readPlan(nodes, list, rules, { thread, newest, signal, convert });
   return { thread, newest, plan };
@@ -41,6 +52,7 @@ export async function readAndPlan({ log, list, options }) {
  * @type {(request: Request, input: Input, options: AskOptions) => Promise<string>}
  */
 export const createRun = async (request, input, options) => {
+  // `askAsAllowed` is `log.ask`. If the frontend's credential forbids the option `onBusy`, it tries again without it.
   const { runId } = await askAsAllowed(request.log, { ...request.input, ...input }, { ...request.options, ...options });
   return runId;
 };

@@ -29,6 +29,7 @@ const tailOf = async (nodes, signal) =>
  * @returns {Promise<{ changes: any[], next: number }>}
  */
 async function poll(nodes, filter, from, signal) {
+  // With `partial`, the node responds after `waitMs` even if it is still passing over changes that it does not return.
   let query = `waitMs=${waitMs}&partial=true`;
   if (filter) query += `&${filter}`;
   if (from !== undefined) query += `&from=${encodeURIComponent(from)}`;
@@ -46,6 +47,7 @@ async function poll(nodes, filter, from, signal) {
  */
 export async function* changes(log, { from, prefix, threadPrefix, edits, signal }) {
   const { _nodes: nodes, _tenant: tenant } = log;
+  // These options need a cluster whose nodes are all new enough. `_level.need` throws otherwise.
   if (prefix || threadPrefix || edits)
     await log._level.need(changesLevel, "changes with a prefix or with edits", signal, Infinity);
   const filter = prefix || threadPrefix ? String(await filterQuery(log, { prefix, threadPrefix })) : "";

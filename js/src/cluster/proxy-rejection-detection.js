@@ -1,14 +1,16 @@
 // A proxy in front of the nodes can respond to a request itself, for example with an error page. Often that passes, as
 // in a deploy, and the request is retried. This file detects when retries are useless: the body is too large, a
 // firewall blocks it, or the address is wrong.
+//
+// A *lasting* status is one that a retry is unlikely to change: it is below 500 and not transient, such as 403 or 404.
 import { RunlogError } from "../errors.js";
 import { warnOnce } from "../warnings.js";
 import { isLasting } from "./request-failures.js";
 /** @import { Init } from "./nodes.js" */
 
 /**
- * If runlog has never responded to a client, proxy responses with a lasting status (see `isLasting`) mean a wrong
- * address after this time. The deploy of a proxy takes less time.
+ * If runlog has never responded to a client, and a proxy responds with a lasting status for this long, the address
+ * counts as wrong. The deploy of a proxy takes less time.
  */
 const wrongAddressMs = 3000;
 
@@ -35,6 +37,7 @@ export class ProxyRejectionDetector {
   /** Records that runlog has served a request. */
   onSuccess() {
     this.#hasReachedRunlog = true;
+    // Within a series, this keeps its start. After a pause, `#successSeriesMs` is 0, so a new series starts now.
     this.#firstSuccessAt = Date.now() - this.#successSeriesMs;
     this.#lastSuccessAt = Date.now();
   }
@@ -71,13 +74,15 @@ export class ProxyRejectionDetector {
     const hasContent = bytes > "{}".length;
     const isBlockedByFirewall = hasContent && !polls && Math.min(ms, this.#successSeriesMs) >= blockedMs;
     if (isBlockedByFirewall) {
+      // The code is that for an oversized body, so callers treat both alike: this body will never get through.
       return new RunlogError(
         "too_large",
         `a proxy keeps rejecting this request with the status ${status}, although it passes others on`,
         { problem },
       );
     }
-    // The proxy may only be in a deploy. After that time, the address counts as wrong, unless it has worked before.
+    // The proxy may only be in a deploy. After `wrongAddressMs`, the address counts as wrong, unless it has worked
+    // before.
     if (ms < wrongAddressMs) return;
     if (!this.#hasReachedRunlog) throw failure;
     warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);

@@ -5,7 +5,10 @@ import { isBoundToRequests } from "../platform/edge-runtime.js";
 
 /** How many short requests of one kind a client sends at once. */
 const slotsPerKind = 64;
-/** Writes to these routes append, or get or keep a lease. They never wait for a slot. */
+/**
+ * A host needs these routes to append, to get or keep a lease or lock, to learn of cancels, and to read the test clock.
+ * Writes to them never wait for a slot.
+ */
 const hostRoutes = /^\/v1\/(append|cancels|claims|leases|locks|test|runs\/[^/]+\/events)\b/;
 
 /**
@@ -26,7 +29,8 @@ export class RequestSlots {
     // A Cloudflare Worker limits its connections itself. It also drops requests without an error, and their slots would
     // never be released.
     if (isBoundToRequests()) return undefined;
-    // A request with Run-Epoch is a write of the run's host. Polls and event streams would keep a slot for long.
+    // A lease or a cancel depends on an `urgent` request. A request with Run-Epoch is a write of the run's host. Long
+    // polls and event streams would keep a slot for long.
     if (urgent || polls || headers?.["Run-Epoch"] || headers?.Accept === "text/event-stream") return undefined;
     if (method === "GET") return this.#reads;
     if (hostRoutes.test(path)) return undefined;
@@ -90,6 +94,7 @@ class Slots {
     const isOutage = failure?.code === "unreachable" || (failure?.status ?? 0) >= 500;
     this.#outage = isOutage ? failure : undefined;
     if (!this.#outage) this.#lastResponseAt = Date.now();
+    // The oldest waiter gets the slot. If nobody waits, `next` is undefined, and the slot becomes free.
     const [next] = this.#waiting;
     if (this.#waiting.delete(next)) next();
     else this.#free++;

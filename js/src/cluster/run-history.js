@@ -2,7 +2,10 @@
 // summarized. All ids are those of the cluster.
 //
 // In a query, `at` limits the last run to its events before that offset. So `at=1` includes only RUN_STARTED, which has
-// the user message.
+// the user message. `minOffset=1` makes a node respond only when it has that event.
+//
+// A *branch* is the chain of runs that leads to a run. A host needs these reads to continue, so they are retried
+// without a time limit (`patienceMs: Infinity`).
 import { decisionsIn } from "../conversation/interrupt-options.js";
 import { hasSummary } from "../events.js";
 import { checkBranch, resolutionOf, withInterruptCalls } from "./interrupt-call-lookup.js";
@@ -15,13 +18,13 @@ import { readThread, branchPath, readBranch, interruptsOf, interruptsOfPage } fr
 /** @import { Branch } from "./history.js" */
 
 /**
- * @typedef {{ runId: string, messageId: string }} StoredSummary the result of a summary's step. A retry finds that of
- *   the failed run
+ * @typedef {{ runId: string, messageId: string }} StoredSummary says where a summary is. It is the result of the step
+ *   that has written the summary. In a retry, `runId` can be that of the failed run
  * @typedef {{ messages: Json[], before: string }} NextSummary what the next summary must cover
  */
 
 /**
- * The runs of a run's branch, if its host has read them.
+ * The ids of the runs in a held run's branch, if its host has read them. This saves earlier-turn-records.js a request.
  * @type {WeakMap<HeldRun, string[]>}
  */
 export const branchRuns = new WeakMap();
@@ -53,10 +56,11 @@ export async function readInput(nodes, heldRun) {
 }
 
 /**
- * Returns the conversation up to the user message of a run. It reads it unless the claim has brought it.
+ * Returns the conversation up to the user message of a run.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
- * @param {{ messages?: Json[], runIds?: string[] }} [claimed]
+ * @param {{ messages?: Json[], runIds?: string[] }} [claimed] what came with the claim, the request with which the host
+ *   has got the run. If it has the messages, nothing is read
  * @returns {Promise<History["messages"]>}
  */
 export async function readMessages(nodes, heldRun, claimed) {
@@ -89,6 +93,7 @@ export async function readSummarized(nodes, heldRun, newest, limits) {
     ...limits,
     ...(newest ? { atSummary: newest.messageId } : { at: 1 }),
   });
+  // The cache keeps the summarized list of messages ("short") apart from the whole one ("branch").
   const branch = await conversationCacheOf(nodes)
     .of(heldRun.threadId)
     .read(path, { signal: heldRun.signal, patienceMs: Infinity }, "short");
@@ -103,8 +108,8 @@ export async function readSummarized(nodes, heldRun, newest, limits) {
  * @param {HeldRun} heldRun
  * @param {object} options
  * @param {Json} [options.input] of the run. Its RUN_STARTED need not be in the log yet
- * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and reuses the messages with which the agent has
- *   begun
+ * @param {boolean} options.forAdapter whether the caller is the adapter of a framework. It reuses the messages with
+ *   which the agent has begun, and its interrupts lack the deprecated field `cutOff` (see deprecated-cut-off.js)
  * @returns {Promise<History>}
  */
 export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter }) {
@@ -115,7 +120,8 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
 
   // Get the branch up to the run's first event, which has the user message. If the agent has read a summarized
   // conversation, `heldRun.view` has the options of that read, and they apply here, too. Otherwise an adapter can reuse
-  // the cached branch.
+  // the cached branch. It gets the interrupts of the runs before the last one of that branch.
+  // `tail` is the number of the run's events. So `at` is 0 if RUN_STARTED is not in the log yet.
   const initial = forAdapter && !heldRun.view && initialBranches.get(heldRun);
   const branch = initial
     ? { ...deepCopy(initial), interrupts: interruptsOf(thread, initial.runIds.slice(0, -1)) }
@@ -138,6 +144,7 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
  * @param {Parameters<typeof resolutionOf>[1]} run
  */
 function withoutSummarizedInterrupts({ messages, interrupts }, run) {
+  // The messages after the summary are treated as the newest page of the branch (`true`).
   const visible = new Set(interruptsOfPage(interrupts, messages, true));
   return interrupts.filter((entry) => visible.has(entry) || entry.byRunId === run.runId || resolutionOf(entry, run));
 }

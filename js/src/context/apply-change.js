@@ -5,6 +5,9 @@ import { NotData, decode, isAtomic, isComposite } from "./context-codec.js";
 
 /**
  * Applies a change to an object. It throws NotData if the object lacks the path of the change.
+ *
+ * For example, `["set", ["user", "age"], 7]` sets `root.user.age`, and `["delete", ["user"]]` deletes `root.user`.
+ * `fill` replaces the content of a Set, a Date or bytes (an "atomic" object), and keeps the object itself.
  * @param {unknown} root
  * @param {Change} change
  */

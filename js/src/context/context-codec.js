@@ -12,7 +12,10 @@ export class NotData extends Error {}
  */
 export const isComposite = (value) => typeof value === "object" && value !== null;
 
-/** @param {object} value */
+/**
+ * Reports whether a value is an object literal, an array or a Map, and not an instance of another class.
+ * @param {object} value
+ */
 export const isPlain = (value) =>
   [Object.prototype, Array.prototype, Map.prototype, null].includes(Object.getPrototypeOf(value));
 

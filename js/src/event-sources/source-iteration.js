@@ -59,7 +59,8 @@ function readerOf(stream) {
  * @param {AsyncIterator<any> | Iterator<any>} events
  * @param {{ runId: string, threadId: string }} ids
  * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options
- *   `tenant` converts the ids in events for the cluster. `begun` says that RUN_STARTED is in the log
+ *   `tenant.sent` and `tenant.sentEvent` add the tenant's prefix to the ids in an event. `begun` says that RUN_STARTED
+ *   is in the log
  * @returns {AsyncGenerator<any, void, void>}
  */
 export async function* asOneRun(events, { runId, threadId }, { tenant, begun, input }) {

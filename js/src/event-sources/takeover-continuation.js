@@ -12,11 +12,12 @@ import { withdrawal } from "../events.js";
  * The helper `agentEvents` numbers its message ids from 1 on each host. An id that an earlier host has used gets the
  * epoch as a suffix, so that new text does not become part of an old message.
  *
- * The messages and tool calls that earlier hosts have left open are closed when the source starts over or finishes,
- * unless the source has ended them itself. A partial text stays, and a partial tool call is withdrawn.
+ * The messages and tool calls that earlier hosts have left open are closed when the source finishes or starts over,
+ * unless the source has ended them itself. It starts over if it sends a START for an open id, or for a numbered id that
+ * was used. A partial text stays, and a partial tool call is withdrawn.
  *
- * For example, the log ends in the middle of the message `run:1`, and the
- * source of epoch 2 starts `run:1` again. This yields the END of `run:1`, and then the START of `run:1-2`.
+ * For example, the log ends in the middle of the message `run:1`, and the source of epoch 2 starts `run:1` again. This
+ * yields the END of `run:1`, and then the START of `run:1-2`.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun

@@ -25,12 +25,13 @@ const isTanstack = (usage) => typeof usage?.promptTokens === "number";
 
 /**
  * Returns the RUN_FINISHED or RUN_ERROR that ends one model call, with the usage of the earlier calls added.
- * @param {any} before what this function has returned for the previous call
+ * @param {any} previousEnd what this function has returned for the previous call
  * @param {any} end
  */
-export function withAllUsage(before, end) {
+export function withAllUsage(previousEnd, end) {
   const counts = countsOf(end.usage);
-  if (Array.isArray(before?.usage) && Array.isArray(counts))
-    return { ...end, usage: usageByModel([...before.usage, ...counts]) };
+  // `usage` comes from the agent, so it need not be a list. Only lists are added up.
+  if (Array.isArray(previousEnd?.usage) && Array.isArray(counts))
+    return { ...end, usage: usageByModel([...previousEnd.usage, ...counts]) };
   return isTanstack(end.usage) ? { ...end, usage: counts } : end;
 }

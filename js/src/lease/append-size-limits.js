@@ -4,7 +4,7 @@ import { RunlogError } from "../errors.js";
 /** Limits of one append: a node takes 1,000 events, and proxies often take at most 1 MB. */
 const maxBatchEvents = 1000;
 const maxBatchBytes = 900_000;
-/** The largest append that a node takes: a tool result of 16 MiB with its ids, and 1 MiB beside it. */
+/** The largest append that a node takes: a tool result of 16 MiB with 3 KiB for its ids, and 1 MiB beside it. */
 const maxEventBytes = (16 << 20) + (3 << 10);
 const maxOtherEventsBytes = 1 << 20;
 /** A character of a JavaScript string has at most this many bytes in UTF-8. */
@@ -56,6 +56,7 @@ export function checkOneAppend(events) {
   if (events.length > maxBatchEvents)
     throw tooLarge(`there are ${events.length} of them, and the limit is ${maxBatchEvents}`);
   const chars = events.reduce((sum, event) => sum + event.length, 0);
+  // Most appends are so small that they fit in any case. Those need not be encoded to count their bytes.
   if (maxBytesPerChar * chars <= maxOtherEventsBytes) return events;
   const [largest, ...others] = events.map((event) => new TextEncoder().encode(event).length).sort((a, b) => b - a);
   if (largest > maxEventBytes) throw tooLarge(`one has ${largest} bytes of JSON, and the limit is 16 MiB`);

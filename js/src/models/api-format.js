@@ -21,7 +21,8 @@
  * @property {(body: Json) => Call[]} callsOf returns its calls of the program's tools
  * @property {(body: Json, request: Json) => import("./reply-extras.js").Extra[]} extrasOf returns its calls of built-in
  *   tools, its cited sources and its files
- * @property {(body: Json) => import("../../index.js").Usage[]} usageOf returns its tokens, for each pass of a model
+ * @property {(body: Json) => import("../../index.js").Usage[]} usageOf returns its token counts. There are several if
+ *   the provider has run a model several times for one reply, for example to compact the prompt first
  * @property {string[]} [echoedFields] the fields of a request that the reply repeats
  *
  * Streams:
@@ -39,9 +40,9 @@
  * @typedef {Object} Joiner joins the frames of one stream
  * @property {(frame: Json) => Piece[]} add merges a frame, and returns its new output
  * @property {Json[]} frames what is stored of the frames so far
- * @property {(request: Json, isDone: boolean) => boolean} isComplete whether the reply has its end. `isDone`: the
- *   stream has ended with `[DONE]`
- * @property {boolean} [isOver] whether nothing can follow
+ * @property {(request: Json, isDone: boolean) => boolean} isComplete is called after the stream has ended, and reports
+ *   whether the frames are a whole reply. `isDone` says that the stream has ended with `[DONE]`
+ * @property {boolean} [isOver] whether the format's final frame has come, so that the caller can stop reading
  */
 
 /**

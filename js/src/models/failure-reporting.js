@@ -60,7 +60,8 @@ export const usageErrorResponse = (text) =>
  * @param {Scope} scope
  */
 export const runEndedResponse = (scope) =>
-  // `refuse` slows a loop of late calls down, and then rejects. After too many such calls, it never settles.
+  // `refuse` slows a loop of late calls down, and then rejects. After too many such calls, it never settles. Its
+  // arguments are the error, which is not needed here, and that the caller is a job of a shared queue.
   scope.refusals.refuse(undefined, true).catch(() => usageErrorResponse(endedText));
 
 /**
@@ -71,6 +72,7 @@ export const runEndedResponse = (scope) =>
 export function errorEventFor({ message, status = 502 }, format) {
   const found = errorInBody(message);
   const error = { type: "api_error", code: String(status), message, ...(typeof found === "object" && found) };
+  // One event suits both OpenAI and Anthropic. Each event of OpenAI's Responses API has a `sequence_number`.
   return format === gemini
     ? dataEvent({ error: { ...error, code: status } })
     : namedEvent({ type: "error", sequence_number: 0, error });

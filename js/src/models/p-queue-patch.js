@@ -39,19 +39,20 @@ export function patchQueues() {
   if (loader && !hasTriedLangChain) loadLangChainsQueue(loader);
   for (const path of Object.keys(modules)) {
     if (!/[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path)) continue;
-    const queue = modules[path]?.exports?.default?.prototype;
-    const add = queue?.add;
-    if (typeof add !== "function" || patched.has(queue)) continue;
-    patched.add(queue);
+    const prototype = modules[path]?.exports?.default?.prototype;
+    const add = prototype?.add;
+    if (typeof add !== "function" || patched.has(prototype)) continue;
+    patched.add(prototype);
     if (workingAgents.size > 0)
       warnOnce(
         "p-queue was imported while an agent worked, so its first jobs can be in another run. If runs share a queue, such as LangChain's maxConcurrency, import it before the agents begin",
       );
     Reflect.set(
-      queue,
+      prototype,
       "add",
       /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
-        // The marks identify the current run and step. "bound" says that the program has named that run itself.
+        // The marks identify the current run and step. `job` says that the code runs in a queue that runs may share. It
+        // is "bound" if the program has named the run itself, as with `bindToRun`, and otherwise "queued".
         const jobInThisRun = withContext({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job);
         return add.call(this, jobInThisRun, ...options);
       },

@@ -30,7 +30,10 @@ export class StepTimeout {
     this.signal = this.#controller.signal;
   }
 
-  /** Starts the timer. After a `stop`, it continues with the same deadline. */
+  /**
+   * Starts the timer. After a `stop`, it continues with the same deadline. That happens before a retry, to limit the
+   * wait for the inner steps that the failed attempt has left running.
+   */
   start() {
     const { timeoutMs, endsWith } = this.#task;
     if (endsWith?.aborted) return this.#loopEnded();

@@ -1,7 +1,7 @@
-// A timeout, a signal or an error can end a framework's agent loop between two steps, and the agent may catch that error
-// and continue. A new host must then fail at the same point, and not call the model again. So the loop stores that it has
-// *given up*: a failed step with the name of its next model call, such as `model#3`. Only a retry of the run makes that
-// model call. This file writes that step, and finds it on a new host.
+// A timeout, a signal or an error can end a framework's agent loop between two steps, and the agent may catch that
+// error and continue. A new host must then fail at the same point, and not call the model again. So the loop stores
+// that it has *given up*: a failed step with the name of its next model call, such as `model#3`. Only a retry of the
+// run makes that model call. This file writes that step, and finds it on a new host.
 import { blame } from "../records/error-origins.js";
 import { causeIn, standInFor } from "../records/exception-codec.js";
 import { StepFailed, textOf } from "./errors.js";
@@ -42,6 +42,7 @@ export class LoopFailure {
       ? error.slice(this.#errorPrefix.length)
       : /** @type {any} */ (value)?.gaveUp;
     if (typeof text !== "string") return undefined;
+    // Build an error with the stored name and message. The original object existed only on the earlier host.
     return standInFor(cause ?? causeIn(text), stack);
   }
 
@@ -61,6 +62,7 @@ export class LoopFailure {
    * @param {string} stepName
    */
   markReplayed(error, stepName) {
+    // `blame` records which step the error comes from, and returns the error.
     this.#earlierError = blame(error, stepName);
     this.#isReplayed = true;
   }

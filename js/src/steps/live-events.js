@@ -42,6 +42,7 @@ export async function sendLiveEvents(heldRun, liveEvents) {
     } catch (error) {
       if (!isRefusedEvent(error)) throw error;
       const index = error.problem?.index ?? likelyRefusedIndex(rest.slice(0, batch.length));
+      // The index is -1 if the batch has only start records. Then the first one is blamed.
       rest[Math.max(index, 0)].source.refused = error;
     }
   }
@@ -56,7 +57,8 @@ const likelyRefusedIndex = (batch) => batch.findIndex(({ isBegin }) => !isBegin)
 
 /**
  * Adds a delta to the last unsent delta of its source, if that belongs to the same message, and reports whether it has
- * done so. So text can overtake the text of parallel steps, but no other event.
+ * done so. The merged text thus moves ahead of the deltas that parallel steps have queued in between. It never moves
+ * ahead of another kind of event: the search stops at one.
  * @param {LiveEvent[]} unsent
  * @param {LiveSource} source
  * @param {Content} content

@@ -82,7 +82,7 @@ export class ModelCalls {
     const step = await this.#begin(adapter);
     this.isReadingReply = true;
     try {
-      // An array is the stored reply of an earlier host.
+      // An array is the stored reply of an earlier host. Its deltas were merged for storing, and are split again here.
       yield* Array.isArray(step) ? step.flatMap(splitDeltas) : this.#callProvider(adapter, options, step);
     } finally {
       this.isReadingReply = false;
@@ -102,8 +102,8 @@ export class ModelCalls {
       try {
         return await openStep(this.#steps, adapter, signal);
       } catch (error) {
-        // An earlier host has stored this failure, and `chat` then called the model again. Continue with that next
-        // step.
+        // This model call has failed on an earlier host, and its step replays that failure. The loop goes on with the
+        // next model step, which is the call that `chat` made after the failure, or a new one.
         if (!(error instanceof StepFailed)) throw error;
       }
     }
@@ -131,6 +131,7 @@ export class ModelCalls {
     const correctIds = callIdCorrector(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8));
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
+      // Tool call ids can repeat in a conversation. `withNumberedCalls` makes them unique for the provider.
       const stream = adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) });
       for await (const sent of untilAborted(stream, attempt.step.signal)) {
         const chunk = await correctIds(sent);

@@ -41,6 +41,7 @@ export class ToolInvocation {
     try {
       const context = {
         ...this.#context,
+        // With a timeout, the tool gets the step's signal instead of that of `chat`, so that the timeout aborts it.
         ...(this.#timeoutMs && { abortSignal: step.signal }),
         step,
         setResultMetadata,
@@ -60,6 +61,7 @@ export class ToolInvocation {
    */
   resultMetadata(output) {
     if (typeof output === "string") return { ...this.metadata, tanstack: { toolResultKind: "text" } };
+    // This adds a flag if the output is a list of parts with files.
     return withPartsMark(output, this.metadata);
   }
 }

@@ -72,6 +72,7 @@ export class Effects {
    */
   explainRepeat(name) {
     const reported = this.#named(name);
+    // Another host has reported the effect from the same step and line, and no common key deduplicates the two.
     const repeats = (/** @type {Reported} */ later, /** @type {Reported} */ first) =>
       later.host !== first.host &&
       stepOf(later) === stepOf(first) &&
@@ -104,7 +105,8 @@ function keyText(key) {
 }
 
 /**
- * Returns the name of the step that has reported an effect, or undefined outside steps.
+ * Returns the name of the step that has reported an effect, or undefined outside steps. `scope.outer` is the step whose
+ * function the scope is, and `scope.outer.parent` is the scope that has called that step.
  * @param {Reported} reported
  */
 const stepOf = ({ scope }) => scope?.outer?.name;

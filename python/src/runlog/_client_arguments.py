@@ -59,6 +59,7 @@ def checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str])
     reserved = {"accept", "content-length", "content-type", "host", "runlog-client-level", "user-agent"}
     reserved.update(map(str.lower, of_access))
     for name, value in (headers or {}).items():
+        # The pattern is `name:value`. The value is printable ASCII, and neither begins nor ends with a space.
         if not isinstance(value, str) or not re.fullmatch(r"[\w-]+:[!-~]([ -~]*[!-~])?", f"{name}:{value}", re.ASCII):
             raise ValueError(f"the header {name!r} needs a valid name, and a str of printable ASCII as its value")
         if name.lower() in reserved:
@@ -67,11 +68,14 @@ def checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str])
 
 
 def checked_grant(grant: Grant) -> dict[str, Any]:
-    """Rejects unknown fields. A field that a node ignores would give the ticket more rights than the program means."""
+    """Checks a grant, which is one permission of a ticket (a short-lived credential for a frontend).
+
+    It rejects unknown fields. A field that a node ignores would give the ticket more rights than the program means.
+    """
     if not isinstance(grant, dict):
         raise TypeError(f"ticket takes a list of grants, which are dicts, not {grant!r}")
     check_names("a grant", grant, Grant.__annotations__)
-    fixed = grant.get("runs", {})
+    fixed = grant.get("runs", {})  # the values that each run gets if this ticket creates it
     check_names("the `runs` of a grant", fixed, FixedValues.__annotations__)
     if None in (*grant.values(), *fixed.values()):
         raise TypeError("a field of a grant is None, so the ticket would not restrict it")

@@ -50,6 +50,8 @@ class Serving:
         If its task is cancelled, it releases the runs.
         """
         has_claims = not self._leases.stopping.done()  # a client that has stopped already sends no claim
+        # A drain or a close of the client waits for the end of `serving`. `all_dropped` waits for the end of
+        # `claiming`, and until the host has finished with all its runs.
         with self._leases.serving():
             try:
                 with self._leases.claiming():
@@ -82,7 +84,7 @@ class Serving:
             await uninterrupted(self._end_claim(claiming))
 
     async def _claim_until_idle(self) -> None:
-        """Claims and starts runs. Only a claim without runs ends the idle time: it shows that there is no work."""
+        """Claims and starts runs. When the idle time is over, it returns only after a claim has found no work."""
         while not self._leases.stopping.done():
             await self._wait_for_free_slot()
             began, was_idle = time.monotonic(), not self._tasks
@@ -94,7 +96,9 @@ class Serving:
                 # The node has waited for work, so the lease began at least `waitedMs` after the request.
                 lease_began = began + run["waitedMs"] / 1000
                 self._start(self._leases.adopt(run, lease_began, claimed=True))
-            if runs:  # the first lines of the agents run before the next claim is made
+            if runs:
+                # Let the first lines of the agents run before the next claim. That takes two turns of the event loop,
+                # because the task of a run starts another task for its agent.
                 await asyncio.sleep(0)
                 await asyncio.sleep(0)
             else:
@@ -114,7 +118,8 @@ class Serving:
 
     async def _send_heartbeats(self) -> None:
         while not self._slots.free:
-            await asyncio.sleep(self._leases.lease / 4)  # a claim counts for one lease after its end
+            # The cluster counts a host as alive for one lease time after the end of its last claim.
+            await asyncio.sleep(self._leases.lease / 4)
             await self._claims.send_heartbeat()
 
     def _idle_time_left(self) -> float:
@@ -123,6 +128,7 @@ class Serving:
 
     def _start(self, held_run: HeldRun) -> None:
         held_run.slots = self._slots
+        # A lasting host keeps serving without work: it has no idle time, and is not one invocation of a `handler`.
         held_run.has_lasting_host = self._idle == math.inf and not self._leases.is_invocation
         # A run that only waits for its children may stay on its host for a while. A host with an idle time does not
         # allow that, because such a run would keep it from ending.
@@ -152,7 +158,7 @@ class Serving:
         except RunlogError as error:
             logger.error("cannot serve run %s: %s", held_run.run_id, error)
             return
-        if held_run.probe.is_test:
+        if held_run.probe.is_test:  # a crash test gets the outcome instead of the logger
             held_run.probe.ended(outcome.error)
         elif outcome.status == "failed":
             logger.error("the agent of run %s failed", held_run.run_id, exc_info=outcome.error)
@@ -176,7 +182,7 @@ class Serving:
     def _release_runs(self) -> None:
         for held_run in self._tasks.values():
             held_run.release()
-            held_run.functions.abandon()
+            held_run.functions.abandon()  # do not wait for the user's functions that are still running
 
     async def _leave(self, has_claims: bool) -> None:
         """Releases the remaining runs, and tells the cluster that this host is gone if it may have sent claims."""

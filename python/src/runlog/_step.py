@@ -3,6 +3,9 @@
 `Step` is the public argument of that function. It writes into an `Attempt`, which the rest of the package reads. Text
 and reasoning are streamed at once, and are withdrawn if the attempt fails. Tool calls and other events are buffered,
 and are stored together with the step's record.
+
+An attempt is *cut off* if it ends while its function still runs, as after a timeout. An *integration* is this package's
+code for a framework or a model's API.
 """
 
 import hashlib
@@ -37,7 +40,7 @@ class Step:
     """The number of this attempt, from 1."""
 
     def __init__(self, work: "Attempt", key: str, attempt: int) -> None:
-        self._work = work
+        self._work = work  # the `Attempt` into which the methods write. Integrations get it from here
         self.key, self.attempt = key, attempt
 
     def text(self, delta: str) -> None:
@@ -109,7 +112,7 @@ class Attempt:
         self.events: list[JsonObject] = []
         """The events that are stored with the record."""
         self.notes: list[JsonObject] = []
-        """What was added to RUN_FINISHED during the step."""
+        """What the agent has added to RUN_FINISHED during the step, such as interrupts. A retry removes these again."""
         self.record_fields: JsonObject = {}
         """What an integration adds to the record with which the step ends."""
         self.run_usage: list[JsonObject] = []
@@ -119,9 +122,12 @@ class Attempt:
         self.repeat = True
         """Whether a new host runs the step again if it is cut off."""
         self.is_model_call = False
-        """Whether the step stores the reply of a model, and shows it. Then its requests need no steps of their own."""
+        """Whether the step stores and publishes a model's reply. Then its requests need no steps of their own."""
         self.prompt_mark: JsonObject = {}
-        """What the record of a failed model call says about its prompt."""
+        """The fields with which a model call's record names the prompt's attachments, even if the call fails.
+
+        Later runs read them to find the attachments that the provider rejects.
+        """
         self.result_metadata: JsonObject | None = None
         """The metadata of a tool's result."""
         self.withholds_result = False
@@ -133,9 +139,12 @@ class Attempt:
         self.has_output = False
         """Whether the user's code has returned to an integration. A later exception must not make it run again."""
         self.is_in_hook_exit = False
-        """Whether the function has returned, and only the hook `around` goes on. Then the attempt cannot time out."""
+        """Whether the function has returned, and only the rest of the hook `around` runs. Then no timeout applies.
+
+        That hook is a context manager of the program that encloses the function of each step.
+        """
         self.returned = False
-        """Whether the function has returned or raised."""
+        """Whether the function has returned or raised. `cut_off` sets it, too, although the function still runs."""
         self.raised = False
         """Whether the function has raised."""
 

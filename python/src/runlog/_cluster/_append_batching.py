@@ -27,9 +27,9 @@ _MAX_REQUESTS = 2  # while so many requests are in progress, further appends wai
 _SLOW_TIME = 0.025  # an older request no longer counts, so that it does not delay other runs
 LARGE_BYTES = 16_000
 """A larger append is never part of a batch."""
-# After a batch with live text, further text waits so many seconds for each text in that batch. Meanwhile its deltas are
-# merged. This matters only above 6,000 texts a second. Many small events would then fill the event loop, and reach the
-# readers later.
+# Under heavy load, many small text events would fill the event loop, and reach the readers late. So after a batch with
+# live text, further text pauses, and its deltas are merged meanwhile. The pause in seconds grows with the number of
+# texts in that batch: 100 texts give 16 ms. It matters only above 6,000 texts a second.
 _PAUSE_PER_TEXT, _MAX_TEXT_PAUSE = 0.00016, 0.1
 
 _HEADERS = {
@@ -88,7 +88,8 @@ class AppendBatcher:
         - `numbers` has the producer and the run's epoch.
         - `events` is JSON.
         - `retry_timeout` and `extra_time` are as in `Nodes.send`.
-        - `on_fence` is called if the append fails, but its producer number is used up.
+        - `on_fence` is called if the append fails, and a small event (a fence) has used up its producer number, so that
+          a delayed attempt cannot be stored any more.
         - `was_batched` says that the append was in a batch already, which has not confirmed it.
         """
         path = run_path(run_id, "/events")
@@ -103,6 +104,7 @@ class AppendBatcher:
                 was_batched = True  # the batch has not confirmed the append, but may have stored it
         send = partial(self._nodes.send, "POST", path, retry_timeout=retry_timeout, extra_time=extra_time)
         try:
+            # If a proxy rejects it for good, `look_up` finds out whether an earlier attempt has stored the append.
             look_up = partial(look_up_append, send, headers, on_fence)
             response = await send(events, headers=headers, look_up=look_up, is_outcome_unknown=was_batched)
             return cast(AppendResult, response)

@@ -40,6 +40,7 @@ class Connections:
         with self._idle_lock:
             reused = self._take_idle(request.node)
         connection = reused or await self._connect(address)
+        # `abandon` selects connections by these two. A movable request, such as a long poll, can go to another node.
         connection.node, connection.is_movable = request.node, request.is_movable
         try:
             response_head = await connection.send(head, request.body, request.read_timeout)
@@ -90,13 +91,14 @@ class Connections:
         host = address.raw_host.decode()
         port = address.port or (443 if tls_context else 80)
         loop = asyncio.get_running_loop()
-        connection = HttpConnection(self._open)
+        connection = HttpConnection(self._open)  # it adds itself to this set, and leaves it when it closes
         options: dict[str, Any] = {"ssl": tls_context, **_happy_eyeballs_options(host, loop)}
 
         async def connect() -> None:
             await loop.create_connection(lambda: connection, host, port, **options)
 
-        # Without the caller's context, the connection does not keep a run alive.
+        # The caller's context variables refer to its run. An empty context keeps a pooled connection from holding that
+        # run in memory.
         task = contextvars.Context().run(asyncio.create_task, connect())
         timer = loop.call_later(CONNECT_TIME, task.cancel, context=contextvars.Context())
         try:

@@ -14,7 +14,7 @@ class ConcurrencySlots:
 
     def __init__(self, count: int) -> None:
         self.watchers: set[asyncio.Event] = set()
-        """Events that callers add. All of them are set when the last free slot is taken."""
+        """They are set when the last free slot is taken. A waiting run adds one to learn that its host is full."""
         self._count = count
         self._holders: set[object] = set()
         self._queue: OrderedDict[object, asyncio.Event] = OrderedDict()

@@ -15,12 +15,14 @@ from .._cluster._nodes import Nodes
 T = TypeVar("T")
 
 _LAST_REQUEST_TIME = 10.0
-_OVERDUE_TIME = 2.0  # after the time of a drain, the last requests end when no run has been released for so long
+# When the time of a drain is over, its last requests go on as long as a run is released in each such interval.
+_OVERDUE_TIME = 2.0
 _BETWEEN_PROBES = 0.25
 # The timeout of the first probe. It grows after each timeout, or a slow cluster would never finish a request.
 _FIRST_PROBE_TIME = 0.5
 _TIMED_OUT_SHARE = 0.9  # a probe counts as timed out if it has taken this share of its timeout
-# The factors by which the timeout grows. A probe of a proxy has several requests, and some of them can get a response.
+# The factors by which the timeout grows. A probe of a single address, which may be a proxy, sends several requests. If
+# some of them get a response, the timeout grows more slowly.
 _GROWTH_WITHOUT_RESPONSE, _GROWTH_WITH_RESPONSE = 2, 1.25
 
 

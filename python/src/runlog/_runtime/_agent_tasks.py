@@ -3,7 +3,8 @@
 One process hosts many runs, so the tasks of one agent must not harm the process. For each such task, the factory:
 
 - wraps the coroutine (`_Guarded`), so that `sys.exit()` fails only the task;
-- replaces `cancel` (`TaskCancel`), to count cancels, and so that the exit does not wait for abandoned work;
+- replaces `cancel` (`TaskCancel`), to count cancels, and so that the process can exit although a task whose work is
+  given up ignores its cancel;
 - lets `_lost_race_detection.py` observe whether anybody still awaits the task.
 """
 
@@ -52,9 +53,12 @@ def cancels() -> int | None:
 
 
 def cancel_again(cancel: asyncio.CancelledError) -> None:
-    """Delivers a cancel that the current task has caught again, at the task's next `await`.
+    """Cancels the current task again at its next `await`, after it has caught a cancel.
 
-    It does not do so if the cancel came from a timeout whose block has ended by then.
+    For example, a task is cancelled while it takes messages from the inbox. It must first return them, or they would be
+    lost. So it catches the cancel, and calls this function.
+
+    The cancel is not repeated if it came from a timeout whose block has ended by then.
     """
     task = this_task()
 
@@ -71,18 +75,20 @@ def cancel_again(cancel: asyncio.CancelledError) -> None:
 
 
 async def freeze() -> NoReturn:
-    """Ends the current task as cancelled, without running any more of its code. This stops a loop that catches all.
+    """Ends the current task as cancelled, without running any more of its code.
+
+    This stops user code that catches every exception in a loop, and so ignores a normal cancel.
 
     A task that the factory has not wrapped cannot be ended in this way. It stays suspended for ever.
     """
     task = this_task()
     if isinstance(work := task.get_coro(), _Guarded):
         work.is_frozen = True
-        # Garbage collection would close the coroutine, and so run its code again.
+        # Garbage collection would close the coroutine, and so run its code again. `keep` holds a reference to it.
         keep(work)
         task.cancel()
     else:
-        disown(task)
+        disown(task)  # the end of asyncio.run does not wait for it
     while True:
         with contextlib.suppress(asyncio.CancelledError):
             await task.get_loop().create_future()
@@ -107,6 +113,8 @@ class _Factory:
         held_run = context.get(current_run)
         if held_run and asyncio.iscoroutine(work):
             work = _Guarded(work)
+        # The tasks of `asyncio.as_completed` start in no fixed order. They are marked, for a warning if two of them use
+        # the same step name.
         with marking_unordered_task() if held_run else contextlib.nullcontext():
             task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
         if held_run:
@@ -128,7 +136,7 @@ class TaskCancel:
             return False
         self.count += 1
         if self._is_given_up():
-            disown(task)
+            disown(task)  # the end of asyncio.run does not wait for it
         return type(task).cancel(task, msg)
 
     def _is_given_up(self) -> bool:
@@ -136,7 +144,7 @@ class TaskCancel:
 
         A task that has outlived its run never counts: it can serve others, and its own timeouts cancel it, too.
         """
-        if self._held_run.dropped.is_set():
+        if self._held_run.dropped.is_set():  # the host has finished with the run, and no longer renews its lease
             return False
         return self._held_run.has_stopped or (self._attempt is not None and self._attempt.is_given_up)
 

@@ -6,6 +6,11 @@ once. So `MessageTracker` keeps a copy of every message that it has seen, and co
 A *channel* is a key of a graph's state. The *chat* is the channel `messages` of the outermost graph. A *hidden* message
 is one that readers have not got, such as a draft. A `Correction` edits or removes a message that readers have.
 
+A `VisibleMessage` is a copy of what readers see of a message: its role, text and tool calls. A `Key` is the id of a
+message, or Python's `id()` of a dictionary or tuple that has none. A *namespace* is the path of a running subgraph,
+such as `outer:TASK_ID|inner:TASK_ID`. Without the task ids, it names the *graph*: `outer|inner`. Both are empty for the
+outermost graph.
+
 In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
@@ -50,7 +55,8 @@ class _Entry:
     def belongs_to(self, graph: str, channel: str) -> bool:
         """Reports whether a write to a channel changes this message itself.
 
-        An inner graph or another channel has only a copy, for example to prepare a prompt.
+        That is so for a write of an outer graph, and for a write of its own graph to its channel or to `messages`. An
+        inner graph or another channel has only a copy, for example to prepare a prompt.
         """
         if graph == self.graph:
             return channel in (self.channel, "messages")
@@ -99,7 +105,11 @@ class MessageTracker:
         return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
 
     def record_state(self, namespace: str, values: dict[str, Any], *, is_checkpoint: bool) -> MessagesByChannel:
-        """Records that the messages of a state are not new. A `Send` can give a node other `messages` than the chat."""
+        """Records that the messages of a state are not new, and returns them.
+
+        The state is a checkpoint, or else for example the input of a node. Only a checkpoint proves that a known
+        message is in the chat, because a `Send` can give a node other `messages` than the chat.
+        """
         lists: MessagesByChannel = {}
         for channel, value, is_chat in self._channels(namespace, values.items()):
             visible: dict[Key, VisibleMessage] = {}
@@ -110,6 +120,7 @@ class MessageTracker:
                 entry.is_in_chat |= is_chat and is_checkpoint
                 has_user_message |= entry.is_in_chat and entry.visible.role == "user"
                 visible[key] = entry.visible
+            # A subgraph that gets a user message of the chat may write the reply. That changes how it is shown.
             if has_user_message and value is values.get("messages"):
                 self._subgraphs.record_user_message(namespace)
             if visible:
@@ -179,7 +190,8 @@ class MessageTracker:
         if new.is_in_chat and (self._is_hidden(old) or (is_subagents_text and write.is_last)):
             changes.new.append(WrittenMessage(write.message, new.channel, new.is_in_chat))
             if is_text(old.visible):  # remove the subagent's copy of the text
-                changes.corrections.append(Correction(str(write.key), old.visible, 0, None, is_of_subagent=True))
+                removal = Correction(id=str(write.key), before=old.visible, later=0, after=None, is_of_subagent=True)
+                changes.corrections.append(removal)
             return True
 
         # The node copies such a message to somewhere outside the chat. Readers do not get the copy.
@@ -208,10 +220,11 @@ class MessageTracker:
         """Records the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
         for channel, value, _ in self._channels(namespace, values.items()):
             for key, message, item in keyed_messages(channel, value):
-                # A reducer makes a message with a new id from a dictionary that a node has written.
-                if key not in self._entries and (twin := self._without_id(visible_form(message))):
-                    self._entries[key] = dataclasses.replace(self._entries[twin], item=item)
-                    self._converted.add(twin)
+                # A node has written a dictionary without an id, and the channel's reducer has converted it into a
+                # message with a new id. That message is not new, so it gets a copy of the dictionary's entry.
+                if key not in self._entries and (original := self._key_of_original(visible_form(message))):
+                    self._entries[key] = dataclasses.replace(self._entries[original], item=item)
+                    self._converted.add(original)
         return self.write(namespace, [*values.items()], {}, set())
 
     def replaced_result(self, namespace: str, result: BaseMessage) -> Correction | None:
@@ -233,7 +246,7 @@ class MessageTracker:
                 if edit:
                     call = call._replace(name=edit["name"], arguments=text_of(edit["args"] or {}))
                 only_this = entry.visible._replace(calls=(call,))
-                return Correction("", only_this, 0, only_this)
+                return Correction(id="", before=only_this, later=0, after=only_this)
         return None
 
     def is_call_hidden(self, namespace: str, call_id: str) -> bool:
@@ -250,7 +263,7 @@ class MessageTracker:
     def _is_text_of_subagent(self, entry: _Entry) -> bool:
         return not entry.is_in_chat and is_text(entry.visible) and bool(self._subgraphs.subagent_at(entry.namespace))
 
-    def _without_id(self, visible: VisibleMessage) -> Key | None:
+    def _key_of_original(self, visible: VisibleMessage) -> Key | None:
         """Returns the key of a known message without an id that equals `visible`, and has no converted copy yet."""
         keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.visible == visible)
         return next((key for key in keys if key not in self._converted), None)

@@ -87,10 +87,12 @@ class RecordFormat:
         shapes = self._splitter.encode([len(piece) if isinstance(piece, bytes) else piece for piece in pieces])
         new_bytes = b"".join(piece for piece in pieces if isinstance(piece, bytes))
         plain = f"[{shapes},{operations}]\n".encode() + new_bytes
-        # Loading a dictionary costs far more than compressing a text, so the deflater is reused if possible.
+        # Loading a dictionary costs far more than compressing a text, so the deflater is reused if possible. With a
+        # negative `wbits`, zlib writes a raw stream without a header.
         deflater = self._deflater or zlib.compressobj(wbits=-15, memLevel=_MEMORY_LEVEL, zdict=self._window)
         deflated = deflater.compress(plain) + deflater.flush(zlib.Z_SYNC_FLUSH) + _LAST_BLOCK
-        # The deflater has now read a text that may never be stored. `decode` takes it back if that text is stored.
+        # The deflater has now read a text that may never be stored, so it must not be reused yet. If `decode` gets this
+        # text next, it makes the deflater the current one again.
         self._deflater = None
         self._encoded = _Encoded(base64.b64encode(deflated).decode(), plain, deflater)
         return self._encoded.text

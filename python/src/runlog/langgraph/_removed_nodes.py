@@ -18,7 +18,7 @@ def divergence(saved: CheckpointTuple, nodes: Collection[str], channels: Collect
     """Returns the error `steps_diverged` if a checkpoint needs a node or an edge that the graph lacks."""
     pending = [*saved.checkpoint["channel_values"].items()]
     pending += [(channel, value) for _, channel, value in saved.pending_writes or ()]
-    for lacking in _lacking(pending, nodes, channels):
+    for lacking in _lacking(pending, nodes, channels):  # the error names only the first one
         advice = "Keep it until the open runs have ended."
         return RunlogError("steps_diverged", f"The run must go on with {lacking}, and this graph lacks it. {advice}")
     return None
@@ -30,7 +30,7 @@ def _lacking(pending: list[tuple[str, Any]], nodes: Collection[str], channels: C
     LangGraph has a channel for the edges to each node, and one for each edge that waits for several nodes.
     """
     for channel, value in pending:
-        if channel == TASKS:
+        if channel == TASKS:  # this channel has each `Send` that has not run yet
             yield from _lacking_targets(value, nodes)
         elif channel in channels or channel == f"branch:to:{END}":
             continue

@@ -1,7 +1,7 @@
 """Reads the decisions with which a run resumes the interrupts of a graph, and tells approvals from denials.
 
-A decision can be any JSON value, so `consent_in` recognizes the usual forms of yes and no. If a decision for an
-outdated interrupt is neither, the run fails only if it brings nothing else.
+A decision can be any JSON value, so `consent_in` recognizes the usual forms of yes and no. Callers need that for a
+decision whose interrupt is no longer open, for example: an approval then fails the run, but a denial does no harm.
 """
 
 import json
@@ -17,7 +17,7 @@ _NO = ("reject", "ignore")
 
 
 def decisions_in(input: object) -> Decisions:
-    """Returns the decisions in the input of a run."""
+    """Returns the decisions in the input of a run. A cancelled interrupt has the decision None."""
     resume = input.get("resume") if isinstance(input, dict) else None
     return {one["interruptId"]: one.get("payload") if one["status"] == "resolved" else None for one in resume or ()}
 
@@ -47,6 +47,7 @@ def _consent_in_word(word: str) -> bool | None:
 def _consent_in_object(payload: dict[str, Any]) -> bool | None:
     if denies(payload):
         return False
+    # LangChain's approval middleware takes a list with a decision for each tool call. One approval makes it a yes.
     decisions = payload.get("decisions")
     if isinstance(decisions, list):
         consents = {consent_in(decision) for decision in decisions}
@@ -62,8 +63,13 @@ def _consent_in_object(payload: dict[str, Any]) -> bool | None:
 def forbids_effect(payload: Any, *, repeat: bool) -> bool:
     """Returns whether a payload is so clear a denial that its tool can be assumed to have done nothing.
 
-    A tool that must not run twice (`repeat` is false) needs an explicit denial. A plain `false` is not enough, as it
-    can choose between two actions. Nor is `{"approved": "false"}`, which `if payload["approved"]` treats as a yes.
+    A tool has raised an interrupt, and has got this payload as the decision. If the tool is then cut off, the next host
+    must know whether it can have had an effect.
+
+    For a tool that may run twice (`repeat`), each form of no is enough. Any other tool needs an explicit denial, such
+    as None, "reject" or `{"approved": false}`. These two are not explicit:
+    - A plain `false`, because it can choose between two actions.
+    - `{"approved": "false"}`, because `if payload["approved"]` treats that string as a yes.
     """
     is_explicit = payload.get("approved") != "false" if isinstance(payload, dict) else payload in (None, *_NO)
     return consent_in(payload) is False and (repeat or is_explicit)

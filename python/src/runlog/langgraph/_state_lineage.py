@@ -50,6 +50,8 @@ class StateLineage:
         held_run = execution.held_run
         for stored in await read_thread_step_records(execution.nodes, held_run.thread_id, held_run.retry_timeout):
             record = record_content(stored)
+            # A record has the name of its step in `step`, or in `begin` if it records the start. The records of tools
+            # are kept even without operations, because they show which tool calls have begun and ended.
             step_name = str(record.get("step", record.get("begin")))
             if encoded_operations(record) or step_name.startswith("tool:"):
                 runs[stored["runId"]].append(record)

@@ -9,7 +9,9 @@ messages, too. How a subgraph is called decides where its messages appear:
     anything else, such as an agent in a tool     apart from the chat, as those of an AG-UI *subagent*
 
 The second case is `await helper.ainvoke({"messages": state["messages"]})`. Such a node often returns the subgraph's
-reply as its own.
+reply as its own. A *worker* is a subgraph whose messages readers see, but that are not part of the chat.
+
+A *namespace* is the path of the graph node that has called a subgraph, such as `outer:TASK_ID|inner:TASK_ID`.
 """
 
 import hashlib
@@ -59,5 +61,6 @@ class Subgraphs:
         """Reports whether the function of a graph node has called a subgraph with the user's message."""
         if namespace in self._called_by_tool:
             return False
+        # `graphs_down_to` returns None if a function, and not `add_node`, connects one of the graphs to its parent.
         is_graph_node = graphs_down_to(self._graph, namespace) is not None
         return not is_graph_node and namespace in self._called_with_user_message

@@ -1,6 +1,7 @@
 """Selects the decisions of a run with which LangGraph must resume the graph's interrupts.
 
-An earlier host, or a failed run, can have used some of the decisions already.
+A decision is a person's response to an interrupt, and comes with the input of the run. An earlier host, or a failed
+run, can have used some of the decisions already. The `StateStore` has the graph's state from the log, which shows that.
 """
 
 from .._approval_payload import denies
@@ -19,6 +20,8 @@ async def unused_decisions(graph: Graph, store: StateStore) -> Decisions:
         # to that interrupt, which no person has seen yet.
         if id in store.state.superseded_interrupts:
             continue
+        # `raised_in` has the last run that has raised the interrupt. Only a run that has ended as `waiting` has shown
+        # it to a person. If another run, such as this one, has raised it again, the decision is not passed on.
         if await _has_ended_as_waiting(store, store.state.raised_in[id]):
             decisions[id] = decision
     return decisions | await _as_rejections(graph, store, decisions)

@@ -54,7 +54,7 @@ def _split_message(message: JsonObject) -> Iterator[JsonObject]:
 
 def _split_tool_call(call: JsonObject) -> list[JsonObject]:
     """As in a real stream, the first piece has the id and the name, and the arguments follow."""
-    kind = kind_of(call)
+    kind = kind_of(call)  # "function" or "custom", which is also the field with the name and the arguments
     field = ARGUMENT_FIELD_BY_KIND[kind]
     arguments = (call.get(kind) or {}).get(field)
     if not arguments or not isinstance(arguments, str):

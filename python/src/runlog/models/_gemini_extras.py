@@ -52,6 +52,7 @@ def _placeholder_for(part: JsonObject) -> ReplyExtra | None:
     """Returns a placeholder if a part has content of an unknown kind. The name of its field says the kind."""
     if part.keys() & {"text", "functionCall"}:
         return None
+    # `thought` and `thoughtSignature` only describe the content of a part.
     names = [name for name in part if not name.startswith("thought")]
     return unknown_part("google", names[0]) if names else None
 

@@ -32,6 +32,7 @@ class ResponseReader:
 
     def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], live_events: LiveEvents) -> None:
         self.wants_more = True
+        """Whether the caller should go on reading the body. It is false after `[DONE]`, or after enough of an error."""
         self.is_new_reply = not request.polled_response
         """Whether to publish the reply and count its tokens.
 
@@ -101,7 +102,7 @@ class ResponseReader:
         if not self.is_new_reply:
             self._format.live_events = LiveEvents()  # without an attempt, it publishes nothing
         elif polled:
-            polled["hasEnded"] = True
+            polled["hasEnded"] = True  # so a later poll for this response does not count as new
 
     def _read_to_end(self) -> JsonObject:
         """Reads the rest of the response, and returns the field `body` or `frames` for the step record."""
@@ -130,6 +131,7 @@ class ResponseReader:
     def _read_events(self, events: Iterable[ServerSentEvent]) -> None:
         for event in events:
             if event.data.startswith("[DONE]"):
+                # `[DONE]` ends the reply only in a format that has such a marker. In others, a frame must end it.
                 self._format.is_over |= self._format.end_marker is not None
                 self.wants_more = False  # some servers keep the stream open
             elif self.wants_more and event.name != "ping" and event.data.strip():

@@ -23,7 +23,7 @@ StoredReply = JsonObject
 - `callIds`: the ids of the tool calls in the log, if they differ from those of the provider.
 - `askedAt`: how far the conversation had advanced in the request, as a hash of its tool results.
 - `signedWith`: for Anthropic, a digest of the request's system prompt and tools.
-- `background`: a `BackgroundResponse`.
+- `background`: for a response that OpenAI computes in the background, its state (see `BackgroundResponse`).
 """
 
 
@@ -41,7 +41,10 @@ def calls_in(request: ModelRequest, stored: StoredReply) -> list[ToolCall]:
 
 
 def stored_calls_in(new_reader: ApiFormat, stored: StoredReply) -> list[StoredCall]:
-    """Returns the tool calls of a stored reply, each with both its ids."""
+    """Returns the tool calls of a stored reply, each with both its ids.
+
+    `new_reader` is a parser for the reply's format that has read nothing yet. The reply is fed into it.
+    """
     calls = _read_into(new_reader, stored).tool_calls()
     log_ids = stored.get("callIds") or [call.id for call in calls]
     return [

@@ -70,7 +70,10 @@ def _with_length(part: JsonObject) -> JsonObject:
 
 
 def order_of_results(input: str | list[Any]) -> list[int] | None:
-    """Returns the index of the call of each result after the last reply, or None if these indexes are sorted."""
+    """Returns the index of the call of each result after the last reply, or None if these indexes are sorted.
+
+    For example, the reply has the calls `a b c`, and the results come as `c a b`. That gives `[2, 0, 1]`.
+    """
     calls: list[str] = []
     results: list[str] = []
     for item in reversed(input) if isinstance(input, list) else ():
