@@ -4,6 +4,9 @@
 //
 // A watcher (thread-watcher.js) keeps a chat up to date with its thread. It "joins" the reply of another tab by making
 // the SDK resume. A baseline (message-baseline.js) records the messages that a chat was last given.
+//
+// A message sent during a reply creates a queued run. The active run can "take" that message from its inbox, and
+// reply to it itself (inbox-messages.js). The queued run then never starts.
 import { readThread } from "../cluster/history.js";
 import { pause, unlessAborted } from "../platform/timers.js";
 import { cancel } from "./chat-runs.js";
@@ -63,7 +66,9 @@ export class ChatRequests {
     this.nodes = log._nodes;
     this.threadId = log._tenant.inCluster(chatId);
     this.sender = new MessageSender(log, this);
+    /** Finds out whether another run has taken the message of a queued run. */
     this.takes = new TakeFinder(log._nodes);
+    /** The pages of the history that the chat has loaded. */
     this.loaded = new LoadedHistory(log._nodes);
   }
 
@@ -135,9 +140,10 @@ export class ChatRequests {
     try {
       await unlessOver(Promise.all(earlier.map(endOf)));
       const reply = await unlessOver(begun);
-      // While the run was queued, an earlier run may have taken its message from the inbox.
+      // While the run was queued, an earlier run may have taken its message. Then `reply` must point into that run.
       if (reply && hasWaited) await unlessOver(followTake(this, reply, over.signal));
-      // The chat must have the history before the reply when the first chunk arrives.
+      // The chat must have the history before the reply when the first chunk arrives. A reply `isSilent` if it has
+      // nothing to stream.
       if (reply?.runId && !reply.isSilent && !isShown) await unlessOver(this.refreshWatchers());
       over.signal.throwIfAborted();
       if (reply) {
@@ -225,6 +231,7 @@ export class ChatRequests {
     const { runId } = reply;
     try {
       await this.unlessDown((signal) => cancel(this.#log, runId, signal));
+      // If another run has taken the message, that run writes the reply. So cancel it, too.
       const taken = await this.takes.of(runId);
       if (taken) await cancel(this.#log, taken.takenBy);
     } catch (error) {
@@ -252,5 +259,6 @@ const busyChunks = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
  */
 function openingChunks(reply, hasWaited) {
   if (hasWaited && reply.runId && reply.parts.length === 0) return busyChunks;
+  // `first` has the chunks that correct the frontend's copy of the reply.
   return reply.first ?? [];
 }

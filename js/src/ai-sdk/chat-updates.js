@@ -7,6 +7,9 @@
 // and u3, which is queued. The chat gets u1 a1 u2, an empty a2, and u3. It then "joins" the run: it streams it into a2.
 //
 // A run can take queued user messages from its inbox. Each such take (inbox-messages.js) begins another reply.
+//
+// A `view` (chat-view.js) is one watched chat. Its `conversation` (chat-request-queue.js) has the open requests, which
+// send a message or resume a reply. It also finds the takes, and reads the `loaded` part of the history.
 import { readRun } from "../cluster/api-paths.js";
 import { userMessagesOf } from "./chat-view.js";
 import { withUnsentDecisions } from "./frontend-decisions.js";
@@ -67,7 +70,9 @@ export async function updateWithoutRequest(view, thread) {
  */
 export async function updateAroundRequest(view, { reply, streams, over }, thread) {
   const { conversation, readOptions } = view;
+  // Without a run, or with a silent reply, the request has nothing to stream.
   if (!reply?.runId || reply.isSilent) return undefined;
+  // `from` is the offset in the run at which the reply begins. Only a take makes it greater than 0.
   const { runId, messageId, from = 0 } = reply;
   const isNewest = runId === thread.runs[0]?.runId;
   const takes = isNewest ? await conversation.takes.inNewest(thread, readOptions.signal) : [];
@@ -127,11 +132,10 @@ function showQueueBehind(view, replyId, thread) {
  */
 async function updateWithTakes(view, reply, thread, takes, streams) {
   const { conversation, readOptions } = view;
-  const { before, after } = splitAt(
-    reply,
-    await conversation.loaded.read(thread, readOptions),
-    thread.runs[0].ended ? undefined : takes[0],
-  );
+  const branch = await conversation.loaded.read(thread, readOptions);
+  // While the run is open, the tool calls from the reply before its first take on can still get results.
+  const firstTakeIfOpen = thread.runs[0].ended ? undefined : takes[0];
+  const { before, after } = splitAt(reply, branch, firstTakeIfOpen);
   return () =>
     view.show((shown) => {
       const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];

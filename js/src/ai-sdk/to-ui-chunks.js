@@ -1,7 +1,8 @@
 // Translates the AG-UI events of a run into the chunks of a UI message stream, which `useChat` reads.
 //
 // In this file, a "step" is the SDK's word for the parts of one model call, and not a step of runlog. A "mark" is an
-// event's `metadata["ai-sdk"]`, which has the details that AG-UI has no fields for.
+// event's `metadata["ai-sdk"]`, which has the details that AG-UI has no fields for. A "withdrawal" is an END event that
+// takes a text or a call back, for example because its host has died in the middle of it.
 //
 // Two properties of the SDK shape the code. It runs the frontend's tools (`onToolCall`) for each `tool-input-available`
 // chunk, so a call must get that chunk only once. And it can remove parts only with `reset-step`, which removes the
@@ -75,6 +76,7 @@ export class ChunkTranslator {
       case "TOOL_CALL_RESULT":
         return yield* this.#result(event);
       case "ACTIVITY_SNAPSHOT":
+        // Some activities hold a part of a UI message, such as a file or a source. The others are not shown.
         if (isPart(event)) yield* this.#newPart(event, event.content);
         return;
       case "CUSTOM":
@@ -197,7 +199,7 @@ export class ChunkTranslator {
           signature: markOf(interrupt).signature,
         };
     }
-    // After any other reason, `sendAutomaticallyWhen` could start the cancelled reply again.
+    // A cancelled run ends as "interrupted". With any other reason, `sendAutomaticallyWhen` could start it again.
     yield { type: "finish", finishReason: outcome?.type === "cancelled" ? "interrupted" : metadata?.finishReason };
   }
 

@@ -80,8 +80,8 @@ export class AppendPacer {
 
   #forgetSlow() {
     this.#stopTimer();
-    const limit = performance.now() - this.#slowMs;
-    for (const ticket of this.#inFlight) if (Number(ticket.sentAt) <= limit) this.#inFlight.delete(ticket);
+    const slowIfSentBy = performance.now() - this.#slowMs;
+    for (const ticket of this.#inFlight) if (Number(ticket.sentAt) <= slowIfSentBy) this.#inFlight.delete(ticket);
     this.#advance();
   }
 }

@@ -3,8 +3,8 @@
 //
 // After a takeover, alignment.js compares the texts that an agent sends again with the stored texts. For that, it must
 // know to which text each chunk belongs, and where that text ends. This file tracks the open streams, and writes the
-// findings into the `ParsedEvent` that wraps each event. A text's `key` is "m" (message), "r" (reasoning) or "t" (tool call),
-// followed by its id. Its `bounds` are the keys of the texts that begin or end at its event.
+// findings into the `ParsedEvent` that wraps each event. A text's `key` is "m" (message), "r" (reasoning) or "t" (tool
+// call), followed by its id. Its `bounds` are the keys of the texts that begin or end at its event.
 /** @import { ParsedEvent } from "./parsed-event.js" */
 
 /** The types that leave the chunk stream of their agent open. */
@@ -29,8 +29,9 @@ const maxOpen = 1024;
  * Tracks the open streams of *_CHUNK events. The run's own agent and each subagent have at most one. So a chunk without
  * an id finds its stream.
  *
- * For example, three events of one agent give these results. Only a chunk that continues a stream is a delta. `closes` is
- * the part of `bounds` whose streams end at the event.
+ * For example, three events of one agent give these results. A chunk that continues a stream is a `delta`, which a
+ * replay may divide differently. One that opens a stream is `strict`: a replay must have it in the same position.
+ * `closes` is the part of `bounds` whose streams end at the event.
  *
  *   event                            kind     key   bounds   closes
  *   TEXT_MESSAGE_CHUNK with id 1     strict   m1    m1

@@ -1,5 +1,6 @@
 // A wake is the signed webhook with which the cluster starts a serverless host when runs are ready. This module
-// verifies wakes for `handler`, and builds their responses.
+// verifies wakes for `handler`, and builds their responses. A subscription tells the cluster where to send wakes, and
+// its field `ready` says for which agent and which prefix.
 import { jobsLevel } from "../cluster/levels.js";
 import { RunlogError } from "../errors.js";
 import { fromBase64 } from "../value-codec.js";
@@ -89,8 +90,9 @@ export class WakeVerifier {
       throw new Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived");
     }
     checkRuns(JSON.parse(body).ready, served);
-    // `need` rejects if the cluster is too old for this feature.
-    await this.#level.need(jobsLevel, "handler", signal); // an older leader ends the request after 10 s
+    // `need` rejects if the cluster is too old for this feature. An older leader ends its webhook request after 10 s,
+    // which is too short for the work of a host.
+    await this.#level.need(jobsLevel, "handler", signal);
     for (const [other, until] of this.#accepted) if (until < Date.now()) this.#accepted.delete(other);
     if (this.#accepted.has(signed)) throw new Refusal(409, "this process has taken the same request before");
     this.#accepted.set(signed, signedAt + toleranceMs);

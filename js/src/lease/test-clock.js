@@ -47,6 +47,8 @@ export class TestClockWatch {
 
   /** @param {AbortSignal} signal */
   async #poll(signal) {
+    // The node collects the lists of waiting runs in numbered rounds, so that it never relies on an old list. Each
+    // request names the round of the last response, and the node responds when it begins another one.
     let round = 0;
     while (!signal.aborted) {
       // A run `rests` if all its steps only wait, and the log has all its records.

@@ -33,6 +33,7 @@ export function readExtras(body, request) {
  */
 function readExecutedTools(reports) {
   const lastReports = new Map();
+  // A report without an index is its own key, so it replaces no other.
   for (const report of objectsIn(reports)) lastReports.set(report.index ?? report, report);
   return [...lastReports.values()].map(({ name, type, arguments: args, output }) => ({
     name: String(name ?? type),

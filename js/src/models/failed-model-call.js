@@ -27,7 +27,7 @@ const abortGraceMs = 1000;
 export async function deliverFailure(context, step, error) {
   const { scope, request, library } = context;
   if (!(error instanceof StepFailed)) {
-    // A response frees the queue, while an exception would make the library retry.
+    // The queue must go on to its next job. A response ends this job, while an exception would make the library retry.
     if (blocksQueueAfterEnd(context)) return library.respond(await runEndedResponse(scope));
     throw error;
   }
@@ -39,7 +39,8 @@ export async function deliverFailure(context, step, error) {
 }
 
 /**
- * Reports whether a job of a queue still waits for a response, although its run or step is over.
+ * A program can send the model requests of all its runs through one queue, such as a rate limiter. This reports whether
+ * a job of such a queue still waits for a response, although its run or step is over. It then blocks the other runs.
  * @param {CallContext} context
  */
 const blocksQueueAfterEnd = ({ isFromQueue, library, scope }) =>
@@ -59,9 +60,10 @@ function failureIn(error, request) {
 }
 
 /**
- * Replays a request that the library aborted on an earlier host. It waits for the library to abort again, because an
- * SDK takes any other abort for a timeout, and retries. If the library did retry on the earlier host, that is the
- * wanted effect, so this throws at once.
+ * Replays a request that the library aborted on an earlier host. An SDK takes an abort that it has not caused itself
+ * for a timeout, and retries. So there are two cases:
+ *   - The library did not retry on the earlier host, and must not do so now. This waits until it aborts again.
+ *   - The library did retry, and must do so again. This throws at once.
  * @param {CallContext} context
  * @param {ChosenStep} step
  * @param {boolean} hadStream whether the library had got the headers of a stream

@@ -8,7 +8,7 @@ import { objectsIn } from "./provider-json.js";
  * @type {Record<string, { api: string, convert: (history: Json) => any }>}
  */
 export const frameworks = {
-  "openai-agents": { api: "responses", convert: ({ input }) => ({ input: forAgents(input) }) },
+  "openai-agents": { api: "responses", convert: ({ input }) => ({ input: forOpenAIAgents(input) }) },
   mastra: { api: "openai", convert: ({ messages }) => ({ messages: forMastra(messages) }) },
 };
 
@@ -17,8 +17,8 @@ export const frameworks = {
  * `providerData`, which it passes on to the provider unchanged.
  * @param {Json[]} items
  */
-function forAgents(items) {
-  const names = new Map(items.filter(({ name }) => name).map(({ call_id, name }) => [call_id, name]));
+function forOpenAIAgents(items) {
+  const toolNames = new Map(items.filter(({ name }) => name).map(({ call_id, name }) => [call_id, name]));
   return items.map((item) => {
     const { type, id, role, content, call_id: callId, summary, ...rest } = item;
     const status = "completed";
@@ -28,7 +28,7 @@ function forAgents(items) {
     if (role) return { role: "system", content };
     if (type === "function_call") return { type, id, callId, ...rest };
     if (type === "function_call_output")
-      return { type: "function_call_result", callId, name: names.get(callId), status, ...rest };
+      return { type: "function_call_result", callId, name: toolNames.get(callId), status, ...rest };
     if (type === "reasoning")
       return {
         type,
@@ -60,7 +60,7 @@ function userPartOf({ image_url, file_data, file_url, file_id, ...part }) {
  * @param {Json[]} messages
  */
 function forMastra(messages) {
-  const names = new Map(
+  const toolNames = new Map(
     messages.flatMap(({ tool_calls }) => objectsIn(tool_calls)).map((call) => [call.id, call.function.name]),
   );
   return messages.map(({ role, content, tool_calls, tool_call_id: toolCallId }) => {
@@ -72,7 +72,7 @@ function forMastra(messages) {
           {
             type: "tool-result",
             toolCallId,
-            toolName: names.get(toolCallId),
+            toolName: toolNames.get(toolCallId),
             output: { type: "text", value: content },
           },
         ],

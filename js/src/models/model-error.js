@@ -146,7 +146,8 @@ export function asModelError(error) {
 
 /**
  * Returns the error for a request that the library has aborted.
- * @param {boolean} hasStream whether it had got the headers of a stream. The status 200 tells a later host so
+ * @param {boolean} hasStream whether the library had got the headers of a stream before it aborted. The error then has
+ *   the status 200, from which a later host knows that it must open the stream, too
  */
 export function abortedError(hasStream) {
   const status = hasStream ? 200 : undefined;

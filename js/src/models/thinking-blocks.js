@@ -46,14 +46,14 @@ export const withoutBlocks = (messages, isUnwanted) =>
 /**
  * Returns one metadata field of each thinking message of a conversation, by signature.
  * @param {Json[]} conversation AG-UI messages
- * @param {string} key
+ * @param {string} field
  * @returns {Map<string, string | undefined>}
  */
-export const metadataBySignature = (conversation, key) =>
+export const metadataBySignature = (conversation, field) =>
   new Map(
     conversation.map(({ encryptedValue, metadata }) => [
-      // The key is the signature. The AI SDK has the data of redacted thinking in its own metadata.
+      // The map's key is the signature. The AI SDK has the data of redacted thinking in its own metadata.
       encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData,
-      metadata?.[key],
+      metadata?.[field],
     ]),
   );

@@ -1,5 +1,5 @@
-// Warns about the values of options that JSON or JavaScript would turn into another value, or drop. Working programs
-// can have such values, so they are not rejected.
+// Warns about the values of options that JSON or JavaScript would turn into another value, or drop. For example, JSON
+// sends `takeoverMs: Infinity` as null. Working programs can have such values, so they are not rejected.
 import { warnOnce } from "../warnings.js";
 
 /** @type {(value: any) => boolean} */

@@ -10,9 +10,12 @@ const nextTick =
   /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
 
 /**
- * Warns of steps that share a name, although a new host may call them in another order. Such steps are numbered in the
- * order of their calls, so they would get each other's results. A new host repeats the order of step results, and so of
- * the calls that follow directly from a result. It cannot repeat when a timer or a request outside steps ends.
+ * Warns of steps that share a name, although a new host may call them in another order. For example, two branches each
+ * await a plain `fetch`, and then call the step "save". Steps are numbered in the order of their calls: `save#1` and
+ * `save#2`. If the other `fetch` ends first on a new host, the branches get each other's results.
+ *
+ * A new host repeats the order of step results, and so of the calls that follow directly from a result. It cannot
+ * repeat when a timer or a request outside steps ends.
  */
 export class SharedNames {
   /**
@@ -22,7 +25,7 @@ export class SharedNames {
    */
   #burst;
   /**
-   * The newest open step with each name.
+   * The newest open step with each name, and the burst in which it was called.
    * @type {Map<string, { burst: object }>}
    */
   #open = new Map();
@@ -38,8 +41,8 @@ export class SharedNames {
     const name = numbered.slice(0, numbered.lastIndexOf("#"));
     const call = { burst: this.#currentBurst() };
     const other = this.#open.get(name);
-    // A step with this name is open, and this call comes from another burst, which no step result has started. Model
-    // calls (`streams`) are exempt.
+    // A step with this name is open, and this call comes from another burst, which no step result has started. So a
+    // timer or a request has decided their order. Model calls that stream (`streams`) get no warning.
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
       warnOnce(
         `branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`,
@@ -87,7 +90,7 @@ export async function warnOfUnknownCalls(nodes, heldRun, notes, made) {
   if (aboutOtherCalls.length === 0) return;
   const path = runPath(heldRun.runId, "/transcript?scope=branch&consistency=linearizable");
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
-  // A warning is not worth a failure.
+  // A warning is not worth a failure or a delay. So errors are ignored, and `patienceMs: 0` leaves no time for retries.
   const branch = await nodes.json(path, { signal: heldRun.signal, patienceMs: 0 }).catch(() => undefined);
   if (!branch) return;
   const isInBranch = (/** @type {unknown} */ callId) =>

@@ -74,6 +74,8 @@ export class ApprovedCallLock {
    */
   #recorded(id) {
     const { past } = this.#steps;
+    // A record has the full name of its step, such as `plan#1/tool:c1#1`: the prefix of the scope in which it ran, its
+    // name, and a count of the uses of that name. This looks for the first use, in any scope.
     const [toolName, executeName] = stepNamesOf(id).map((name) => `${escaped(name)}#1`);
     const endedSteps = new Set();
     for (const { step: name = "" } of past.records) {

@@ -3,6 +3,8 @@
 //
 // A replay has a cost, and the agent may be in code outside steps. So the host releases the run only for a long wait or
 // during a drain (a graceful shutdown), and only some time after the last result.
+//
+// An "inbox" is a call of `run.inbox`, which waits for a user message.
 /** @import { Clock, HeldRun, Task } from "../types.js" */
 /** @import { Wait } from "./wait-scheduler.js" */
 
@@ -10,13 +12,15 @@
  * @typedef {Object} WaitingRun a run in which no step works. Its times are those of `performance.now`
  * @property {HeldRun} heldRun
  * @property {Map<Task, Wait>} waits the steps that wait
- * @property {Array<Pick<Task, "repeat">>} outerSteps the steps that are open because a step inside them waits
+ * @property {Array<Pick<Task, "repeat">>} outerSteps the steps that are open because a step inside them waits. `repeat`
+ *   says that another host may run such a step again
  * @property {boolean} hasAgentLoop whether the agent loop of a framework runs. It works between its steps
  * @property {boolean} isDraining
  * @property {boolean} isBlockedByDrain whether the drain has kept a step from starting
  * @property {number} replayedSteps the number of steps that earlier hosts have called
- * @property {number} resultAt when the agent got a result, if it has called no step since then
- * @property {number} progressAt when the agent last got a result, or began to wait for an inbox with an AbortSignal
+ * @property {number} resultAt when the agent got its last result. It is -Infinity again once the agent calls a step
+ * @property {number} progressAt when the agent got its last result, or began to wait for an inbox with an AbortSignal.
+ *   Unlike `resultAt`, it stays when the agent calls a step
  */
 
 /**
@@ -52,8 +56,10 @@ export function decideRelease(run) {
 
   if (maySleep && releaseInMs <= 0 && (isLongWait || run.isDraining))
     return { action: "sleep", wake: wakeConditions(waits, firstDeadline, clock) };
-  // A drain also gives up the steps around a long wait, if the next host may run them again.
-  if (run.isDraining && run.outerSteps.every(({ repeat }) => repeat && isLongWait)) return { action: "handOver" };
+  // During a drain, a run without outer steps goes to the next host. A run with outer steps does so only if the wait
+  // inside them is long, and the next host may run them again.
+  const mayGiveUp = (/** @type {Pick<Task, "repeat">} */ { repeat }) => repeat && isLongWait;
+  if (run.isDraining && run.outerSteps.every(mayGiveUp)) return { action: "handOver" };
   return { action: "keep", reviewInMs: maySleep && isLongWait ? releaseInMs : undefined };
 }
 
@@ -65,7 +71,8 @@ function canSleep({ heldRun, waits, outerSteps, hasAgentLoop, isBlockedByDrain }
   // The cluster wakes only a run that a claim of `serve` has assigned.
   if (heldRun.claim === undefined) return false;
   if (outerSteps.length > 0 || hasAgentLoop || isBlockedByDrain) return false;
-  // If all waits are inboxes that have lost a race, the agent is busy outside steps.
+  // An inbox is `unheard` if it has lost a race, such as a `Promise.race` with a step, and nobody awaits it now. If
+  // only such inboxes are left, the agent does not wait. It is busy outside steps.
   const onlyLostInboxes = [...waits.values()].every(({ unheard }) => unheard);
   return !onlyLostInboxes;
 }
@@ -76,11 +83,15 @@ const firstDeadlineOf = (waits) => waits.reduce((first, wait) => Math.min(first,
 /** @param {WaitingRun} run */
 const earliestReleaseAt = (run) => Math.max(run.resultAt + afterResultMs, run.progressAt + stayMsAfterProgress(run));
 
-/** @param {WaitingRun} run */
+/**
+ * Returns for how long after `progressAt` the host keeps the run in any case.
+ * @param {WaitingRun} run
+ */
 function stayMsAfterProgress(run) {
   // Code outside steps may be about to abort these inboxes.
   if (waitsOnlyForAbortableInboxes(run)) return shortMs;
   const isReplayCostly = run.replayedSteps > fewSteps;
+  // The cluster has said in `claim.stayMs` how long a host may keep a run that only waits for children.
   if (waitsForChildren(run) && !run.isDraining && isReplayCostly) return run.heldRun.claim?.stayMs ?? 0;
   return 0;
 }
@@ -88,7 +99,10 @@ function stayMsAfterProgress(run) {
 /** @param {WaitingRun} run */
 export const waitsOnlyForAbortableInboxes = ({ waits }) => [...waits.keys()].every(({ awaited }) => awaited?.signal);
 
-/** @param {WaitingRun} run */
+/**
+ * Reports whether a step waits for a child run. The `call` of a wait is the key of that child.
+ * @param {WaitingRun} run
+ */
 export const waitsForChildren = ({ waits }) => [...waits.values()].some(({ call }) => call);
 
 /**

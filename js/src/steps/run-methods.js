@@ -21,11 +21,13 @@ import { spentSoFar } from "./token-usage.js";
 export function runMethodsOf(parts, agentScope, closedReason) {
   const { steps, nodes, heldRun, level } = parts;
   return /** @satisfies {RunMethods & Record<symbol, object>} */ ({
+    // With these two hidden properties, adapters find the run's steps and the agent's scope from `run` alone.
     [stepsSymbol]: steps,
     [markSymbol]: agentScope.mark,
     step: (name, fn, options) => methodsOfCaller(parts).step(name, fn, options),
     tool: (callId, fn, options) => methodsOfCaller(parts).tool(callId, fn, options),
     changed: (name) => methodsOfCaller(parts).changed(name),
+    // A read-only check of a run (`onlyReads`) runs no new step, so all of it is a replay.
     isReplaying: () => heldRun.test?.onlyReads === true || (currentScope(steps) ?? agentScope).isReplaying,
     sleep: (...given) => methodsOfCaller(parts).sleep(...given),
     inbox: (name, options) => methodsOfCaller(parts).inbox(name, options),
@@ -38,6 +40,7 @@ export function runMethodsOf(parts, agentScope, closedReason) {
       warnOfOptions("run.usage", extra);
       // The count is a step, so that a new host gets the same numbers.
       return methodsOfCaller(parts).step(nameOf("usage", name), async ({ signal }) => {
+        // This rejects if the nodes have a version that is too old for the count.
         await level.need(jobsLevel, "run.usage", signal, Infinity);
         return spentSoFar(nodes, steps.runId, steps.usage, signal);
       });
@@ -58,7 +61,11 @@ export function runMethodsOf(parts, agentScope, closedReason) {
       const scope = steps.scope();
       const expiresAtOnNodes = steps.clock.expiry(expiryOf(expiresAt));
       const interrupt = { id, reason, message, toolCallId, expiresAt: expiresAtOnNodes };
-      scope.note({ interrupt: withExpects(withNeeds(interrupt, needsOf("needs", needs)), expects) });
+      // `needs` is the permission that a decision requires. `expects` says that the interrupt asks for an approval.
+      // Both go into the interrupt's metadata.
+      const restricted = withNeeds(interrupt, needsOf("needs", needs));
+      // A note is added to the run's terminal event when the agent returns.
+      scope.note({ interrupt: withExpects(restricted, expects) });
     },
   });
 }
@@ -69,7 +76,8 @@ export function runMethodsOf(parts, agentScope, closedReason) {
  */
 function methodsOfCaller({ steps, functions }) {
   const scope = steps.scope();
-  // Without AsyncLocalStorage, a call after an `await` can come from inside any step that runs.
+  // Without AsyncLocalStorage (`followsAwait` is false), the scope is lost after an `await`. Such a call can then come
+  // from inside any step that runs. `forUsers` returns the public methods, and passes this doubt on to them.
   const mayBeInsideStep = !followsAwait && !currentScope(steps) && functions.attemptsInProgress > 0;
   return scope.forUsers(mayBeInsideStep);
 }

@@ -32,6 +32,7 @@ export class RunningFunctions {
    * @param {AttemptState} state
    */
   async call(state) {
+    // `inner` is the scope of the steps that the function calls, and `work` is the function.
     const { task, attempt, inner, timeout } = state;
     const { name, repeat, work, watch } = task;
     const { steps, slot } = this.#parts;

@@ -1,5 +1,6 @@
 // A step can wait for a time, for a user message in the inbox, or for the end of a child run. While the run stays on
-// its host, this file ends those waits: times with one timer, and messages and children with one long poll (wait-polling.js).
+// its host, this file ends those waits: times with one timer, and messages and children with one long poll
+// (wait-polling.js).
 //
 // Several waits can be over at once, for example when a run wakes. The agent may race them, so they resolve in the
 // order in which they really ended.
@@ -17,7 +18,8 @@ import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
  * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
- * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
+ * @property {boolean} [unheard] it is a call of `run.inbox` that has lost a race, so nobody awaits its message. `wake`
+ *   ends it when somebody waits for it again
  */
 
 /**
@@ -58,7 +60,7 @@ export class Waits {
 
   /**
    * @param {HeldRun} heldRun
-   * @param {AbortController} halt
+   * @param {AbortController} halt aborts when no step of the run may begin any more
    * @param {import("./open-steps.js").OpenSteps} openSteps
    * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
    */
@@ -74,7 +76,7 @@ export class Waits {
     halt.signal.addEventListener("abort", () => this.abandon(), { once: true });
   }
 
-  /** Whether the run is idle: it only waits, and the log has all its records. */
+  /** Whether the run is idle: it only waits, and no append is in progress, so the log has all its records. */
   get rests() {
     return this.#openSteps.isIdle && !this.#heldRun.writes && !this.#heldRun.signal.aborted;
   }

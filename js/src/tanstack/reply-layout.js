@@ -1,6 +1,6 @@
 // A reply of a model can mix reasoning, texts and tool calls in any order, but the transcript does not keep that order.
 // So an unusual order is stored in the metadata of the reply, as its layout. Later runs use the layout to give the
-// model the same messages that `chat` made of the reply.
+// model the same messages that TanStack AI's function `chat` made of the reply.
 /** @import { Json } from "../types.js" */
 
 /**
@@ -112,19 +112,19 @@ function layoutFits(blocks, owner, byId) {
  */
 function segmentsOf(head, blocks, byId) {
   // The text and the calls of each message that no block has used yet.
-  const rests = new Map(
+  const unusedById = new Map(
     blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]),
   );
   let segment = new Segment();
   const segments = [segment];
   for (const { type, of, length } of blocks) {
-    const rest = /** @type {Json} */ (rests.get(of));
+    const unused = /** @type {Json} */ (unusedById.get(of));
     if (type === "text") {
-      segment.addText(rest.text.slice(0, length), length);
-      rest.text = rest.text.slice(length);
+      segment.addText(unused.text.slice(0, length), length);
+      unused.text = unused.text.slice(length);
     } else if (type === "tool-call") {
-      segment.addCall(rest.calls.shift());
-    } else if (rest.text || byId.get(of)?.encryptedValue) {
+      segment.addCall(unused.calls.shift());
+    } else if (unused.text || byId.get(of)?.encryptedValue) {
       // The block is reasoning. Reasoning with neither a text nor a signature is left out.
       if (segment.hasProviderCall) {
         segment = new Segment();

@@ -1,7 +1,8 @@
 """`TypedAgent`, and the conversion of its input and its result to JSON and back.
 
-The JSON of a pydantic model has all its fields. So a run also stores which of them were not set, and the receiver
-restores that.
+The JSON of a pydantic model has all its fields, so it loses `model_fields_set`. A run therefore also stores which
+fields were not set, and the receiver restores that. For an input, this description is in the run's metadata, under the
+key UNSET.
 """
 
 import hashlib
@@ -61,11 +62,14 @@ class RunId(str, Generic[Result]):
     """The id of a run of a TypedAgent, or of a retry. `Client.result` finds the type of the result in it."""
 
     agent: TypedAgent[Any, Result]
-    """The retry of a plain id lacks it."""
+    """It is missing if `retry` was called with a plain string as the id."""
     passed_run_ids: tuple[str, ...] = ()
-    """The later runs that a forced retry has passed. The retry does not get their messages."""
+    """The later runs of the thread that a retry with `force` has skipped. Send their messages again."""
     kept_failures: tuple[str, ...] = ()
-    """Up to 100 failed steps that a retry runs again only with `retry_kept`. Only a writer gets their names."""
+    """Up to 100 steps whose failures the retry keeps, because they may have lost a race or may have been handled.
+
+    The option `retry_kept` runs them again. The names are listed only for a credential with the permission `write`.
+    """
 
 
 AnyAgent = str | TypedAgent[Any, Any]
@@ -102,7 +106,7 @@ def input_to_json(input: Any, agent: AnyAgent | None) -> Any:
     data = _to_json_at(input, location)
     if not isinstance(data, dict):
         raise TypeError(f"{location} must have fields, but its class is {type(input).__name__}")
-    is_resume = bool(data.get("resume"))  # a decision need not have all fields of the input
+    is_resume = bool(data.get("resume"))  # an input that resumes an interrupt need not have all fields of its type
     check_arrival(input, data, agent._input, location, must_fit=not is_resume)
     return data
 
@@ -129,9 +133,11 @@ def without_unset(metadata: JsonObject) -> JsonObject:
 
 
 def restore_input(value: Any, data: JsonObject, unset: Any, *, without: Collection[str] = ()) -> Any:
-    """Applies what `input_fields` has stored for `data`, and returns the value.
+    """Marks the fields of the input `value` that its sender had not set, and returns `value`.
 
-    A host can pass its metadata on to a run with another input. There it does not count.
+    `data` is the JSON of the input, and `unset` is the description that `input_fields` has stored. The top-level fields
+    in `without` are left alone. A host can pass its metadata on to a run with another input. The digest then differs,
+    and the description is ignored.
     """
     if isinstance(unset, dict) and unset.get("input") == _digest_of(data):
         restore_unset(value, unset.get("fields"), without=without)

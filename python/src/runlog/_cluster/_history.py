@@ -1,4 +1,8 @@
-"""Reads the history of a branch: the messages and the interrupts of a run, and of the runs that it follows."""
+"""Reads the history of a branch: the messages and the interrupts of a run, and of the runs that it follows.
+
+The runs of a thread are numbered from 0 in the order of their creation. This number is a run's "ordinal". A page of a
+thread lists runs from the newest to the oldest, and its parameter `before` is an ordinal.
+"""
 
 from typing import Any, cast
 
@@ -53,6 +57,7 @@ async def read_thread_interrupts(nodes: Nodes, thread_id: str, retry_timeout: fl
 async def read_interrupted_call(nodes: Nodes, run_id: str, call_id: str, retry_timeout: float) -> JsonObject | None:
     """Returns the `function` of a tool call as it was at the end of a run, or None if that run is gone."""
     try:
+        # Usually the run itself has made the call, and its own transcript is the smaller read.
         for scope in ("run", "branch"):
             transcript = await nodes.read(run_path(run_id, "/transcript"), scope=scope, retry_timeout=retry_timeout)
             if call := find_call(transcript["messages"], call_id):
@@ -65,6 +70,7 @@ async def read_interrupted_call(nodes: Nodes, run_id: str, call_id: str, retry_t
 
 async def read_first_messages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
     """Returns the messages with which the first run of a thread has begun, or none if that run is gone."""
+    # Only the first run has an ordinal below 1. Its `tail` is the number of its events.
     runs = (await read_thread_page(nodes, thread_id, limit=1, before=1, retry_timeout=retry_timeout))["runs"]
     if not runs or not runs[0]["tail"]:
         return []
@@ -72,7 +78,10 @@ async def read_first_messages(nodes: Nodes, thread_id: str, retry_timeout: float
 
 
 async def has_deleted_runs(nodes: Nodes, thread_id: str, retry_timeout: float) -> bool:
-    """Reports whether a run before the open runs of a thread was deleted or purged. Such a run keeps its ordinal."""
+    """Reports whether a run before the open runs of a thread was deleted or purged.
+
+    The ordinal of such a run is not used again. So this compares how many runs were created with how many are listed.
+    """
     cursor = (await read_thread_page(nodes, thread_id, limit=1, retry_timeout=retry_timeout))["cursor"]
     # A cursor is `c<ordinal>.<offset>`, and its ordinal is the number of runs before the open ones.
     created = int(cursor.removeprefix("c").partition(".")[0]) % _RUNS_PER_THREAD
@@ -90,6 +99,7 @@ async def _read_newest_run(nodes: Nodes, thread_id: str) -> tuple[ThreadPage, st
     thread = page = await read_thread_page(nodes, thread_id, limit=1)
     while True:
         started = (run for run in page["runs"] if not _is_queued_or_skipped(run))
+        # If this page has only queued and skipped runs, the thread's active run saves reading further pages.
         if run := next(started, thread.get("activeRun")):
             return thread, run["runId"]
         if not page.get("nextCursor"):

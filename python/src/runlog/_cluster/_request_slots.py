@@ -87,6 +87,7 @@ class RequestSlotPools:
 
     def slots_for(self, method: str, path: str, headers: Mapping[str, object], *, at_once: bool) -> RequestSlots:
         """Returns the slots for a request. A request that must not wait gets new slots of its own."""
+        # The writes of a host (those with Run-Epoch, or in _HOST_WRITES) must not wait, or its runs would stall.
         if at_once or "Run-Epoch" in headers or (method != "GET" and _HOST_WRITES.match(path)):
             return RequestSlots()
         if (loop := asyncio.get_running_loop()) not in self._by_loop:

@@ -33,7 +33,7 @@ class StepRecords:
     retried_results: set[str] = field(default_factory=set)
     """The tool calls that have got their results in those runs."""
     first_read_at: float = math.inf
-    """The monotonic time at which the first records came. The time before says nothing about the size of the run."""
+    """The monotonic time at which the first page came. The duration of a replay is measured from then."""
 
     def add_page(self, page: RecordsPage) -> None:
         """Adds the content of a node's response."""
@@ -52,9 +52,10 @@ async def read_step_records(
 ) -> StepRecords:
     """Returns the step records of a run.
 
-    It waits until all nodes have a version with step records. An older node would show their content to readers. If
-    the run `resumes` interrupts, an earlier run may have resumed them, too. Then it also waits for a node that reports
-    the steps of that run.
+    It waits until all nodes have a version with step records. An older node would show their content to readers.
+
+    `resumes` says that the run resumes interrupts. An earlier run may have resumed the same ones, and this run needs
+    its steps. Older nodes do not report those, so this then also waits for a node that does.
     """
     found = StepRecords()
     offset = 0

@@ -23,13 +23,15 @@ _FAILURES_BEFORE_WARNING, _FAILURES_BETWEEN_WARNINGS = 7, 30
 
 async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncIterator[tuple[str, JsonObject]]:
     """Yields cursor and event for ever. After a failure, it continues on another node."""
+    # The streak counts the responses in a row that come from a proxy, and not from runlog.
     failures, proxy_responses = 0, ProxyResponseStreak()
     while True:
         path = thread_path(thread_id, f"/events?{urlencode({'after': cursor})}")
         async with nodes.event_stream(path) as response:
-            if response is None:
+            if response is None:  # the node has not responded
                 proxy_responses.reset()
             elif not response.has_events:
+                # `error_of` raises the error if a retry is useless, as after a long streak at a wrong address.
                 failure = nodes.rejection_detector.error_of(response, await response.read(), proxy_responses)
                 if failures % _FAILURES_BETWEEN_WARNINGS == _FAILURES_BEFORE_WARNING:
                     logger.warning("a request keeps failing and will be repeated: %s", failure)

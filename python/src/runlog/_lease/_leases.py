@@ -26,19 +26,21 @@ _CLEANUP_TIME_AFTER_DRAIN = 0.5
 
 
 class Leases:
-    """The held runs of a client, or of one invocation of a handler."""
+    """The held runs of a client, or of one invocation of a serverless host, which `handler` makes."""
 
     def __init__(self, nodes: Nodes, lease: float, takeover: float, holder: str | None = None) -> None:
+        """`lease` is the lease time, and `takeover` is how long a run then waits for another host, both in seconds."""
         self.lease, self.takeover = lease, takeover
         self.is_invocation = False
         """Whether these are the leases of one invocation of a handler."""
         self.last_requests = LastRequests()
+        """Limits the time of the requests that follow the work on a run, such as its release."""
         self._nodes, self._holder_name = nodes, holder
         self._acquiring: set[str] = set()  # the ids of the runs for which a request for a lease is in progress
         self._held_runs: dict[str, HeldRun] = {}  # by run id, each with its newest lease
         self._pending: set[asyncio.Event] = set()  # each is set when a run is dropped, or when a `serve` claims no more
         self._servings: set[asyncio.Event] = set()  # each is set when a `serve` has told the cluster that it leaves
-        self._probing: asyncio.Task[None] | None = None  # during a drain
+        self._probing: asyncio.Task[None] | None = None  # during a drain, it moves requests away from silent nodes
         self._releasing = False
         self._renewer = Renewer(nodes, lease, self._held_runs)
 
@@ -81,7 +83,7 @@ class Leases:
     def adopt(self, run: LeasedRun, requested_at: float, *, claimed: bool = False) -> HeldRun:
         """Begins to renew a new lease.
 
-        If another host had the run meanwhile, this process can still have an older one.
+        This process can still work under an older lease of the same run, if it has not noticed the loss of that one.
         """
         if run.get("ended"):
             raise RunlogError("run_ended", f"run {run['runId']} has ended")
@@ -185,6 +187,7 @@ class Leases:
         """Releases the runs whose steps have not finished within the time of the drain."""
         for held_run in self._held_runs.values():
             held_run.cleanup_time = _CLEANUP_TIME_AFTER_DRAIN
+            # Mark the runs that a serverless invocation had no time to finish. The next host counts these cut-offs.
             held_run.is_cut_off |= self.is_invocation and not held_run.has_stopped
         self._release_all()
         self.last_requests.abort_when_stalled(lambda: len(self._held_runs))

@@ -26,6 +26,7 @@ class Renewer:
     """Renews each lease for as long as its run is in `held_runs`."""
 
     def __init__(self, nodes: Nodes, lease: float, held_runs: dict[str, HeldRun]) -> None:
+        """`lease` is the time for which a lease is valid, in seconds."""
         self._nodes = nodes
         self._interval = lease / 4
         self._held_runs = held_runs
@@ -77,6 +78,7 @@ class Renewer:
             except (httpx.HTTPError, ValueError, LookupError, TypeError):
                 self._nodes.switch_from(url)
                 continue
+            # The detector judges the failures of the client's other requests by whether any request succeeds.
             self._nodes.rejection_detector.record_success()
             _pass_to_event_loops(held_runs, renewals, sent_at)
             return

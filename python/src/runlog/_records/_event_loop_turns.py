@@ -1,7 +1,8 @@
 """Waits until the agent's code has reacted to the result of a step.
 
-asyncio cannot tell when that has happened. So these functions wait for a fixed number of "turns", which are iterations
-of the event loop.
+A replay returns stored results one by one, and the agent must have called its next steps before it gets the next
+result. asyncio cannot tell when that has happened. So these functions wait for a fixed number of "turns", which are
+iterations of the event loop.
 """
 
 import asyncio
@@ -43,4 +44,5 @@ def has_work(loop: asyncio.AbstractEventLoop) -> bool:
     if (due := getattr(loop, "_ready", None)) is None or len(due) > _MAX_DUE:
         return True
     ready = [*due]  # a copy, because other threads can add callbacks
+    # Other calls of `after_reactions` are no work. Otherwise two of them would keep each other waiting.
     return any(handle._callback is not after_reactions for handle in ready)

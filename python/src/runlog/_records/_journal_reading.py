@@ -2,6 +2,9 @@
 
 The log has two kinds of content, which come with separate requests: the visible events, and the hidden step records.
 The events are read first, because a record omits data that the events right before it contain.
+
+A host in `serve` gets its runs with a request that is called a claim. `held_run.claim` is what the response says about
+this run. For a new run, that can be all there is to read.
 """
 
 import math
@@ -43,6 +46,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     journal.first_read_at = records.first_read_at
     _index_records_of_other_runs(journal, held_run, records)
     _index_records_of_this_run(journal, held_run, records, events)
+    # The scope "" has the steps that the agent calls itself, outside other steps.
     journal.has_graph = any(_is_of_graph(timed.record) for timed in journal.records_by_scope[""])
     if journal.has_graph:
         journal.records_by_scope[""] = _without_graphs(journal.records_by_scope[""])
@@ -69,7 +73,11 @@ async def _read_events(nodes: Nodes, held_run: HeldRun, journal: Journal) -> _Ru
 
 
 async def _read_records(nodes: Nodes, held_run: HeldRun, *, resumes: bool) -> StepRecords:
-    """Reads the step records of this run, and of the runs that it continues."""
+    """Reads the step records of this run, and of the runs that it continues.
+
+    `resumes` says that the run's input has decisions on interrupts. An "earlier" run is then one that has resumed the
+    same interrupts before. A "retried" run is a failed run that this one repeats.
+    """
     claim = held_run.claim or {}
     has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry
     if has_no_records:
@@ -109,9 +117,10 @@ def _index_records_of_this_run(journal: Journal, held_run: HeldRun, read: StepRe
     if held_run.is_read_only:  # the run's real host can have appended more since the events were read
         rows = _rows_before(events.tail, rows)
     for offset, epoch, time, record in rows:
+        # A record with `clock` describes the clock of the host that has stored it. Convert its deadline to this host's.
         if "clock" in record:
             held_run.clock.convert(record)
-        _index_side_fields(journal, record)
+        _index_usage_and_stored_keys(journal, record)
         if name := journal.add_record(record, offset):
             journal.records_by_scope[scope_of(name)].append(TimedRecord(record, epoch, time))
         if _is_progress(record) and ("emitted" in record or "result" in record):
@@ -129,8 +138,8 @@ def _rows_before(tail: float, rows: list[StepRecordRow]) -> list[StepRecordRow]:
     return earlier_rows
 
 
-def _index_side_fields(journal: Journal, record: JsonObject) -> None:
-    """Adds what this host must not count or store a second time."""
+def _index_usage_and_stored_keys(journal: Journal, record: JsonObject) -> None:
+    """Notes the tokens, instructions and events that earlier hosts have stored, so that this host repeats none."""
     if "usage" in record:
         journal.usage += _tokens_in(record)
     if "told" in record and "instructions" in record:  # the instructions that a model has got
@@ -153,6 +162,7 @@ def _count_lost_hosts(journal: Journal, lease_number: int, rows: list[StepRecord
             last_progress_offset = offset
         elif record.get("released"):
             journal.takeovers -= 1
+            # The host was serverless, and its time ran out while it worked on the run.
             if record.get("cutOff") is True:
                 journal.cut_offs += 1
     journal.releases_to_wait = len(wait_offsets)
@@ -205,7 +215,10 @@ def _without_graphs(records: list[TimedRecord]) -> list[TimedRecord]:
 
 
 def _track_open_streams(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
-    """Keeps `withdrawals` up to date: an event that starts a message or a call adds one, and its end removes it."""
+    """Tracks the messages and tool calls that have started and not ended, as a dead host leaves them behind.
+
+    For each, `withdrawals` has the END event with which this host can take it back.
+    """
     # For example, TEXT_MESSAGE_START has the stream TEXT_MESSAGE and the edge START.
     stream, _, edge = event["type"].rpartition("_")
     if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):

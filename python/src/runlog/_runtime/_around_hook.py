@@ -65,6 +65,7 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
             attempt.is_in_hook_exit = True  # the step has its result, so a slow exit must not time it out
         return value
     finally:
+        # Count the cancels of this task so far. That tells a new cancel from a CancelledError that the hook raises.
         cancels_before = cancels()
         try:
             await stack.__aexit__(*_details_of(raised))

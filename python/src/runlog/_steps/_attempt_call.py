@@ -18,12 +18,15 @@ from ._execution import Execution
 async def call_function(
     execution: Execution, attempt: Attempt, fn: Callable[[Step], Any], timeout: float | None, *, may_be_left: bool
 ) -> Any:
-    """Returns the function's value, when it has also repeated all inner steps that earlier hosts have recorded.
+    """Calls the function, and returns its value.
+
+    If an earlier host has recorded steps inside this step, this also waits until the function has called them again.
 
     With `may_be_left`, a cancel ends the call even if the function keeps running.
     """
     work = functools.partial(call, fn, attempt.step)
-    # Only a function in a separate task can be left behind after a timeout or a cancel.
+    # Only a function in a separate task ("detached") can be left behind after a timeout or a cancel. A step inside a
+    # detached step gets its own task, too.
     needs_own_task = timeout or may_be_left or (attempt.outer and attempt.outer.is_detached)
     try:
         if needs_own_task:
@@ -45,11 +48,13 @@ async def call_function(
 def check_tool_call_is_open(execution: Execution, attempt: Attempt, call_id: str) -> None:
     """Raises if a tool call has a result. The log would reject a second one, so the tool must not have its effect.
 
-    The result may be only a placeholder that was published for a model request. Then the tool runs, and its value goes
-    only into the step's record.
+    There is one exception. A program can send the model a result for a call whose tool has not run, and runlog copies
+    that result from the request into the log. It is only a placeholder. So the tool may still run once, and its value
+    goes only into the step's record.
     """
     if not execution.has_result_by_call_id.get(call_id):
         return
+    # A copied result is published under the key `result CALL_ID`. `#1` marks the first step with this name.
     has_placeholder = f"result {call_id}" in execution.journal.published_keys and attempt.name.endswith("#1")
     if not has_placeholder:
         raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")

@@ -62,7 +62,7 @@ class Execution:
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
-        """The models for which the run has built a message history."""
+        """The models for which the run has built a prompt. Each prompt omits the attachments that its model rejects."""
         self._message_numbers = itertools.count(1)
 
         # The end of the run.
@@ -81,7 +81,10 @@ class Execution:
         self.has_unreplayed_graph = journal.has_graph
         """Whether the run has the records of a graph, and the agent has not reached their end yet."""
         self.cannot_check_graph = False
-        """Whether a check cannot compare that graph: a new step comes before it, or `invoke` does not run it."""
+        """Whether a check must not wait for the agent to reach the end of the graph's records.
+
+        That is so if the check has stopped at a new step before the graph, or if the user's code runs the graph itself.
+        """
 
         # The steps.
         self.fatal = FatalState()
@@ -146,7 +149,9 @@ class Execution:
         """
         if call_id:
             self.begun_calls.add(call_id)
-        is_call_of_other_run = call_id is not None and call_id not in self.has_result_by_call_id  # as an approved call
+        # An earlier run has made the call if this run's events lack it. That is so for a call that was approved.
+        is_call_of_other_run = call_id is not None and call_id not in self.has_result_by_call_id
+        # `has_decisions` says that this run resumes interrupts.
         concerns_other_runs = self.journal.has_decisions or is_call_of_other_run
         # Without a recently confirmed lease, another host may have the run. The append then checks the lease.
         if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
@@ -170,8 +175,9 @@ class Execution:
     async def wait_until_step_may_begin(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns when a new step may begin. In a check it never returns, because a check runs no steps.
 
-        During a drain, only a step inside a running step may begin. Any other step is left to the next host, unless
-        `cut_off` (by default that of the current framework) returns False.
+        During a drain, a step inside a running step may begin. Any other step is left to the next host. For that,
+        `cut_off` abandons the caller's part of a framework, such as a node of a graph. If it returns False, that part
+        must finish, and so the step begins. The default is the `cut_off` of the current framework.
         """
         if self.held_run.is_read_only:
             self.cannot_check_graph = True
@@ -187,7 +193,10 @@ class Execution:
             await self.drain_gate.hold_back()
 
     async def stop_if_check_is_done(self) -> None:
-        """In a check, stops the agent before it continues a graph, unless the records of further steps follow."""
+        """Ends a check at the point where the agent would continue a graph, because that would be new work.
+
+        If the log has later steps that the agent has not replayed yet, the check goes on.
+        """
         if self.held_run.is_read_only and not self.scopes.agent.has_unreplayed_steps:
             await self.wait_until_step_may_begin()
 
@@ -211,7 +220,10 @@ class Execution:
     async def commit(
         self, events: Sequence[JsonObject], record: JsonObject | None = None, first: FirstEvents | None = None
     ) -> None:
-        """Stores events and a step record in one append."""
+        """Stores events and a step record in one append.
+
+        `first` computes further events for the start of that append, once all earlier appends are stored.
+        """
         try:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:

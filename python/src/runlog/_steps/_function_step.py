@@ -83,6 +83,7 @@ class _FunctionStep(StepCall):
             with execution.drain_gate.running(attempt):
                 end = await self._run_attempt(attempt, begin)
             if "retry" not in end.stored_record:
+                # `_hand_over` returns the step's value or raises its error, when it is this step's turn.
                 return await self._hand_over(end.stored_record, end.error)
             # Only the first `begin` record has the fields that describe the call.
             begin = {"begin": self.name}
@@ -92,6 +93,7 @@ class _FunctionStep(StepCall):
         execution = self.execution
         until = execution.journal.retry_times.pop(self.name, None)
         if until is not None:
+            # The steps and the parts of a framework around this wait decide whether the host may release the run.
             surroundings = surroundings_of_caller(execution.scopes, execution.drain_gate)
             await execution.waits.wait(Wait(self.name, surroundings, until, is_backoff=True))
 
@@ -115,7 +117,8 @@ class _FunctionStep(StepCall):
         """Stores the `begin` record. Usually the function need not wait for that append. It must wait in three cases:
 
         - The step must not repeat. After a crash, only this record shows that it has begun.
-        - Inside a graph, the idempotency key depends on a checkpoint, which must be in the log first.
+        - The step runs inside a LangGraph graph (it has a `framework_scope`). Its idempotency key then depends on a
+          checkpoint, which must be in the log first.
         - The step may use a stored model reply. A later host discards a reply that nothing seems to have used.
         """
         if not self._repeat:
@@ -128,14 +131,17 @@ class _FunctionStep(StepCall):
         execution.fatal.check()
         if self._call_id:
             check_tool_call_is_open(execution, attempt, self._call_id)
-        # The inner steps get a replay order only if this step has one. Inside a framework, it has none.
+        # A replay order makes a new host return stored results in their old order. The inner steps get one only if this
+        # step has one. Inside a framework, it has none.
         if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
         return await call_function(execution, attempt, self._fn, options.timeout, may_be_left=options.may_be_left)
 
     async def _store_error(self, recorder: AttemptRecorder, attempt: Attempt, error: Exception) -> JsonObject:
         """Stores either the step's final failure, or the time of its next attempt."""
-        if attempt.has_output:  # the user's code has returned, so it must not run again
+        # An integration sets `has_output` when the user's tool has returned. A later error can come from the
+        # conversion of its output. The tool has had its effect, so it must not run again.
+        if attempt.has_output:
             return await recorder.store_failure(unstored_fields(error))
         if self._may_retry(attempt, error):
             return await recorder.store_retry(error, self._options.backoff, self._options.timeout)
@@ -157,7 +163,9 @@ class _FunctionStep(StepCall):
 
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         value = super()._result_of(record, raised)
+        # With `keeps_types`, the record's `shape` says how to turn the JSON back into the original types.
         return self._codec.read(self.name, value, record["shape"]) if "shape" in record else value
 
     def _cancel_fields(self) -> JsonObject:
+        """Returns the fields for the record that is stored if the agent cancels this step."""
         return self._recorder.cancel_fields if self._recorder else {}

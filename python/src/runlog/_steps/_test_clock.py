@@ -2,6 +2,9 @@
 
 The node must not skip while a run still works, and the host must learn of each skip. One long poll does both
 (POST /v1/test/clock): the request lists the idle runs, and the response has the total skipped time.
+
+The node collects these lists in numbered rounds, so that it never relies on an old one. Each request names the round
+of the last response, and the node responds when it begins another round.
 """
 
 import asyncio
@@ -29,7 +32,8 @@ class TestClockFollower:
         """Adds a run. `waits` returns the run's waits if they are all that is left of its work, and otherwise None."""
         if held_run.clock.can_skip:
             self._runs[held_run] = waits
-            held_run.clock.skip_to(self._skipped)  # the skip can be faster than the response that gives the run
+            # The long poll can report a skip before the response that gives the run to this host has arrived.
+            held_run.clock.skip_to(self._skipped)
             self._task = self._task or asyncio.create_task(self._follow())
 
     def forget(self, held_run: HeldRun) -> None:

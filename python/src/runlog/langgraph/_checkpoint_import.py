@@ -53,12 +53,15 @@ class OldChat:
         if not newest:
             return  # the old checkpointer has no such chat
 
+        # Split the old chat into turns, each of which begins with an input. Then find out how many of these turns the
+        # conversation still has (`overlap.turns`). `root` is the last checkpoint of the last such turn.
         first_input = await read_first_messages(store.execution.nodes, held_run.thread_id, held_run.retry_timeout)
-        old = await read_turns(self._old.history(newest, conversation))
-        overlap = await asyncio.to_thread(overlap_of, old, conversation, first_input)
+        old_turns = await read_turns(self._old.history(newest, conversation))
+        overlap = await asyncio.to_thread(overlap_of, old_turns, conversation, first_input)
         if not overlap.turns:
             return  # the conversation keeps none of the old turns
-        root = newest if overlap.turns == len(old.ends) else await self._old.checkpoint_at(old.ends[overlap.turns - 1])
+        keeps_all_turns = overlap.turns == len(old_turns.ends)
+        root = newest if keeps_all_turns else await self._old.checkpoint_at(old_turns.ends[overlap.turns - 1])
         if not root:  # the app has just deleted the chat
             return
         if root is newest:
@@ -83,6 +86,7 @@ class OldChat:
     async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
         """Returns the operations that copy a checkpoint and its pending writes into the run.
 
+        An operation is one change of the stored state, as a list that begins with its kind: "checkpoint" or "writes".
         The values that the checkpoint lacks decide between three forms of the copy:
 
         1. The outer graph computes these values now, so its copy is one complete checkpoint.
@@ -104,6 +108,7 @@ class OldChat:
             dumped = {channel: saver.dump(value) for channel, value in values.items()}
             yield ["checkpoint", *thread_and_namespace, id, parent_id, saver.dump(body), dumped]
             for index, (task_id, channel, value) in enumerate(writes):
+                # These three channels say how a task has failed, paused or resumed. They are not the graph's state.
                 if channel not in (ERROR, INTERRUPT, RESUME):
                     yield ["writes", *thread_and_namespace, id, task_id, [[index, channel, saver.dump(value)]]]
 

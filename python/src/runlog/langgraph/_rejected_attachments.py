@@ -1,8 +1,12 @@
 """Keeps the attachments that a model's provider has rejected out of a graph.
 
 A user message stays in the graph's state, so one bad file would fail each later turn, too. This module replaces such
-files with a placeholder each time a value is loaded. A state update would not work, because a reducer may only append.
+files with a placeholder each time a value of the state is loaded from a checkpoint. A state update would not work,
+because a reducer may only append.
 If a file no longer counts as rejected, for example with another model, the placeholder becomes the file again.
+
+`RejectedMessages` is the set of the ids of the messages that have a rejected file. It also has the `conversation`, and
+all its `files`. A file has a `rejection` while it counts as rejected, and `was_rejected` stays true after that.
 """
 
 import copy
@@ -108,6 +112,7 @@ class _RejectedFiles:
         }
         self._names_never_accepted = _names_of(rejected.files) - _names_of(accepted)
         accepted_originals = {file.name for file in accepted}
+        # The converted names of the files whose original is accepted in some message, as after the user has resent it.
         self._resendable_names = {file.sent_as for file in rejected.files if file.name in accepted_originals}
 
     def includes(self, message_id: str, name: str) -> bool:
@@ -118,7 +123,7 @@ class _RejectedFiles:
         return name in self._names_never_accepted
 
     def accept_resent(self, names: set[str]) -> None:
-        """Stops rejecting converted files by their names, if some message has their original as an accepted file."""
+        """Stops rejecting those of `names` that are the converted form of an accepted file."""
         self._names_never_accepted -= names & self._resendable_names
 
 

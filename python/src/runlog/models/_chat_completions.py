@@ -25,6 +25,7 @@ class ChatCompletionsFormat(ApiFormat):
     name = "chat"
     provider = "openai"
     end_marker = "[DONE]"
+    # Which fields of a frame count as deltas that can be merged. Each pattern matches a path without list indexes.
     delta_patterns = DeltaPatterns(
         # Log probabilities, text, refusal, reasoning and tool arguments.
         concatenated_fields=r"^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
@@ -56,6 +57,7 @@ class ChatCompletionsFormat(ApiFormat):
         return None
 
     def read_frame(self, frame: JsonObject) -> None:
+        # `obfuscation` is OpenAI's random padding.
         overlay(self._top_level_fields, without(frame, "choices", "obfuscation"))
         for choice in objects_in(frame.get("choices")):
             index = choice.get("index") or 0
@@ -77,8 +79,10 @@ class ChatCompletionsFormat(ApiFormat):
     def is_complete(self) -> bool:
         """Returns whether the stream has delivered the whole reply.
 
-        `finish_reason` is not enough, because some servers send none. `[DONE]` is not enough, because a gateway can add
-        it to half a reply. So the usage must have arrived, too, if the request has asked for it.
+        There are three signs of an end: a `finish_reason` in each choice, the marker `[DONE]`, and the usage. One alone
+        is not enough: some servers send no `finish_reason`, and a gateway can add `[DONE]` to half a reply. So two are
+        needed. The usage counts as present if the request has not asked for it. Without a `finish_reason`, the
+        arguments of the tool calls must be whole, too.
         """
         choices = self._choices.values()
         has_end_marker = self.is_over

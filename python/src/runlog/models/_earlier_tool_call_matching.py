@@ -19,10 +19,11 @@ class EarlierCallMatcher:
 
     def __init__(self, execution: Execution, invocation: ToolInvocation, calls: list[EarlierCall]) -> None:
         self._execution = execution
-        self._scopes = execution.singleton(ScopeStates)
+        # Which steps the invocations have taken in each scope. A scope is the agent, or one attempt at a step.
+        self._scope_states = execution.singleton(ScopeStates)
         self._invocation = invocation
         if calls:
-            self._scopes.record_begun_steps()  # `run.tool` can have taken a call in the meantime
+            self._scope_states.record_begun_steps()  # `run.tool` can have taken a call in the meantime
         self._free_calls = [call for call in calls if self._is_free(call)]
 
     def take_by_arguments(self) -> ToolStep:
@@ -44,28 +45,32 @@ class EarlierCallMatcher:
         if is_new and self._has_begun_as_standalone_step():
             return self._invocation.standalone_step
         self._check_available(call)
+        # The calls differ, so a guess could give the result to the wrong one.
         if is_new and not are_interchangeable(best_calls):
             return self._invocation.standalone_step
         if is_new and call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
             advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
             warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
-        self._scopes.take(call.step)
-        self._scopes.used_call_ids.add(call.id)
+        self._scope_states.take(call.step)
+        self._scope_states.used_call_ids.add(call.id)
         return ToolStep(call.step, call.id)
 
     def _is_free(self, call: EarlierCall) -> bool:
         """Returns whether no invocation has taken the call's step, and this host has not called it otherwise."""
-        return self._scopes.is_free(call.step) and not self._execution.scopes.count_of(call.step)
+        return self._scope_states.is_free(call.step) and not self._execution.scopes.count_of(call.step)
 
     def _has_begun_anywhere(self, call: EarlierCall) -> bool:
         """Returns whether the call's step has begun in an earlier run, or on an earlier host of this run."""
-        full_name = f"{self._scopes.current().prefix}{call.step}#1"
+        full_name = f"{self._scope_states.current().prefix}{call.step}#1"
         return call.has_begun or full_name in self._execution.journal.attempt_counts
 
     def _has_begun_as_standalone_step(self) -> bool:
-        """An older version of this package can have done that. The tool then keeps the step and its idempotency key."""
+        """Returns whether an earlier host or run has begun this invocation as a standalone step.
+
+        An older version of this package can have done that. The tool then keeps that step and its idempotency key.
+        """
         journal = self._execution.journal
-        full_name = self._scopes.next_full_name(self._invocation.standalone_step.name)
+        full_name = self._scope_states.next_full_name(self._invocation.standalone_step.name)
         return full_name in journal.attempt_counts or full_name in journal.earlier_steps.function_steps
 
     def _check_available(self, call: EarlierCall) -> None:
@@ -82,6 +87,7 @@ class EarlierCallMatcher:
         The invocation must have all arguments of the call, because a program can also run a tool without a model.
         """
         distances = {call: self._invocation.distance_to(call) for call in calls}
+        # `lacking` counts the values in the call's arguments that the invocation does not have.
         candidates = self._likeliest_group([call for call in calls if distances[call].lacking == 0])
         if not candidates:
             if any(map(_is_approved, calls)):
@@ -100,6 +106,7 @@ class EarlierCallMatcher:
         return []
 
     def _lacks_approval(self, call: EarlierCall) -> bool:
+        # "closed" means that another run has resolved the interrupt.
         if call.interrupt_state in (None, "closed"):
             return False
         # A call without arguments would match any invocation. So it counts only if that has no arguments either.

@@ -18,6 +18,7 @@ HEAD_START = 3.0
 _POLL_INTERVAL = 0.005
 
 durable_tool_names: set[str] = set()
+"""The names of all tools in this process that `durable_tool` has wrapped."""
 
 
 @dataclass

@@ -22,6 +22,7 @@ class GeminiFormat(ApiFormat):
 
     name = "gemini"
     provider = "google"
+    # Which fields of a frame count as deltas that can be merged. Each pattern matches a path without list indexes.
     delta_patterns = DeltaPatterns(
         concatenated_fields=r"^\.candidates\.content\.parts\.text$",
         output_fields=r"^\.candidates\.(?!safetyRatings)",
@@ -87,6 +88,7 @@ class GeminiFormat(ApiFormat):
         usage = {
             "model": self._top_level_fields.get("modelVersion"),
             "inputTokens": input,
+            # The output includes the thinking. So it is all that is not input, or else the sum of the two counts.
             "outputTokens": total - (input or 0) if total else output,
             "totalTokens": total,
             "reasoningTokens": counts.get("thoughtsTokenCount"),
@@ -101,6 +103,7 @@ class GeminiFormat(ApiFormat):
     def _publish(self, part: JsonObject) -> None:
         """Sends a part to the run's readers. Reasoning that follows a text gets a message of its own."""
         if is_built_in_tool_call(part):
+            # Gemini has run this tool itself. Its events come with the step record, so only its position is noted now.
             self.live_events.reserve_tool_position()
         elif part.get("thought"):
             self.live_events.reasoning(part.get("text"), part=self._text_count)

@@ -116,6 +116,7 @@ def _parse_path(json_path: str) -> list[str | int]:
 def _make_room(container: Any, key: str | int) -> None:
     """Adds None for a new field of an object, or for the index just past the end of a list."""
     if isinstance(key, int):
-        container += [None] if key == len(container) else []
+        if key == len(container):
+            container += [None]
     else:
         container.setdefault(key, None)

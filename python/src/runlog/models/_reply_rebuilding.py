@@ -21,9 +21,11 @@ def response_of(request: ModelRequest, stored: StoredReply) -> SdkResponse:
     api_format = request.new_reader()
     stored = copy.deepcopy(stored)  # `set_echoed_fields` changes it
     frames = _stream_of(stored, api_format)
+    # Some replies repeat fields of their request. These "echoed" fields are not stored, so take them from the request.
     responses = [stored.get("body"), *(frame.get("response") for frame in frames)]
     set_echoed_fields(responses, stored.get("echoed", []), request.body)
     # All JSON here is ASCII, because the SDK of Google would split a line at U+2028.
+    # Gemini can ask for the frames of a stream as one JSON array (`wants_array`).
     if "body" in stored or request.wants_array:
         content_type = "application/json"
         text = json.dumps(stored.get("body", frames))
@@ -44,6 +46,7 @@ def _stream_of(stored: StoredReply, api_format: ApiFormat) -> list[JsonObject]:
     merged_frames = stored.get("frames")
     if not merged_frames:
         return []
+    # `frames` has the stream with its deltas merged. `sent` has the original frames in a compressed form.
     if packed_frames := stored.get("sent"):
         return unpack_frames(packed_frames, merged_frames)
     return [*api_format.generate_stream(merged_frames)]

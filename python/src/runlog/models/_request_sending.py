@@ -1,6 +1,7 @@
 """Sends a model request to the provider with httpx or httpx2, and feeds the response to its reader.
 
 There is an asynchronous and a blocking form. Both return the value for the step record, or raise a ModelError.
+An `Exchange` holds the state of one attempt. It creates the reader when the headers of the response have arrived.
 """
 
 import asyncio
@@ -56,7 +57,8 @@ def _connection_errors_as_model_errors(request: Any, exchange: Exchange) -> Iter
     except ModelError:
         raise
     except Exception as error:
-        # A connection that breaks after the whole reply, or after an error status, has lost nothing that matters.
+        # A connection that breaks after the whole reply, or after an error status, has lost nothing that matters. The
+        # `return` suppresses the exception, and the caller goes on with `reader.finish()`.
         if exchange.reader and exchange.reader.has_outcome():
             return
         # These errors come from a wrong URL or header, so a retry would fail again.

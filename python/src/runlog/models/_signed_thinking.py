@@ -5,8 +5,10 @@ after different content, it is rejected, and so is each later run of the thread.
 - The messages. A library may have sent a tool's error in another form than the conversation stores.
 - The "setup", which is the system prompt and the tools. A clock or a deploy changes it.
 
-So each reasoning message stores a digest of both. `history_for` compares the messages, and the transport compares the
-setup, which only the request shows. The JavaScript package computes the same digests.
+So each reasoning message in the log has two digests in its metadata: SIGNED_AFTER for the messages before it, and
+SIGNED_WITH for the setup. `history_for` builds a prompt, and compares the first (`is_as_signed`). The HTTP transport
+compares the second (`EarlierThinking`), because only the request shows the setup. The JavaScript package computes the
+same digests.
 """
 
 import functools
@@ -28,10 +30,11 @@ class EarlierThinking:
     """Tracks the setup with which each thinking block of an earlier run or an earlier host was signed."""
 
     def __init__(self, _: Execution) -> None:
+        """`Execution.singleton` creates one for each run, and passes the execution, which is not needed here."""
         self._setups: dict[Any, str | None] = {}  # the setup's digest by signature. None if it is unknown
 
     def expect(self, conversation: Iterable[Any]) -> None:
-        """Records the setups of the thinking in the conversation before the run."""
+        """Records the setups of the thinking in the conversation before the run, which later requests will contain."""
         self._setups |= _digests_by_signature(conversation, SIGNED_WITH)
 
     def expect_stale(self, stored: JsonObject) -> None:
@@ -40,7 +43,7 @@ class EarlierThinking:
         parts = [*stored.get("body", {}).get("content", ())]
         for frame in stored.get("frames", ()):
             parts += [frame.get("content_block"), *frame.get("deltas", ())]
-        # "stale" equals the digest of no setup.
+        # No digest equals the text "stale", so these blocks match no request.
         self._setups |= dict.fromkeys(map(_signature_in, objects_in(parts)), "stale")
 
     def without_stale(self, request: JsonObject) -> JsonObject | None:
@@ -116,15 +119,20 @@ def _blocks_of(messages: Any) -> Iterator[JsonObject]:
 
 
 def _with_digests(messages: Any) -> Iterator[tuple[JsonObject, str]]:
-    """Yields each block with a running digest of the prompt, which ends at the last block that is not thinking."""
-    whole = before_thinking = ""
+    """Yields each block with a running digest of the prompt, which ends at the last block that is not thinking.
+
+    For the blocks text A, thinking B and text C, the digests cover A, again A, and A B C. So a thinking block comes
+    with the digest of what precedes it.
+    """
+    whole = up_to_last_non_thinking = ""
     for block in _blocks_of(messages):
-        content = block.get("content")  # of the result of a tool
+        content = block.get("content")  # only the result of a tool has this field
         sources = [part["source"] for part in objects_in(content) if "source" in part]
-        result = [text_of(content), sources, bool(block.get("is_error"))]
-        whole = _digest(whole, [*map(block.get, _SIGNED_FIELDS), *result, block.get("signature"), block.get("data")])
-        before_thinking = before_thinking if _is_thinking(block) else whole
-        yield block, before_thinking
+        tool_result = [text_of(content), sources, bool(block.get("is_error"))]
+        signed_values = [block.get(name) for name in _SIGNED_FIELDS]
+        whole = _digest(whole, [*signed_values, *tool_result, block.get("signature"), block.get("data")])
+        up_to_last_non_thinking = up_to_last_non_thinking if _is_thinking(block) else whole
+        yield block, up_to_last_non_thinking
 
 
 def _digest(before: str, value: object) -> str:

@@ -20,7 +20,7 @@ class EventParser:
 
     def __init__(self) -> None:
         self._line = bytearray()
-        self._is_after_return = False  # a CRLF can be split between two pieces
+        self._is_after_cr = False  # a CRLF can be split between two pieces
         self._name = b""
         self._data: list[bytes] = []
 
@@ -28,8 +28,8 @@ class EventParser:
         """Yields the events that a piece completes."""
         if not piece:
             return
-        *ends, rest = _LINE_END.split(piece.removeprefix(b"\n") if self._is_after_return else piece)
-        self._is_after_return = piece.endswith(b"\r")
+        *ends, rest = _LINE_END.split(piece.removeprefix(b"\n") if self._is_after_cr else piece)
+        self._is_after_cr = piece.endswith(b"\r")
         for end in ends:
             line = bytes(self._line) + end
             self._line.clear()

@@ -72,7 +72,10 @@ class DurableModel(ModelProxy):
     async def _read_reply(
         self, request: ModelArguments, stream: ModelStream, on_event: Callable[[Any], None], *, is_retry: bool
     ) -> JsonObject:
-        """Calls the model. A retry follows a broken stream, and does not stream, so the provider's client can retry."""
+        """Calls the model. The first attempt streams.
+
+        A retry does not, because the provider's client can repeat a plain request by itself, but not a broken stream.
+        """
 
         async def streamed() -> JsonObject:
             return await stream.read(self.original.stream_response(*request.positional, **request.named), on_event)
@@ -90,4 +93,5 @@ class DurableModel(ModelProxy):
 def _is_final(reply: JsonObject) -> bool:
     """Returns whether a reply ends the agent's turn. Output guardrails check only such a reply."""
     has_calls = any(item["type"] == "function_call" for item in reply["output"])
+    # A model can say with `end_turn=False` that the turn goes on, although it has called no tool.
     return not has_calls and reply.get("turn", {}).get("end_turn") is not False

@@ -46,8 +46,8 @@ class ReplyEvents:
     def finish(self, value: JsonObject) -> None:
         """Adds the events of the complete reply to the step."""
         items = value["output"]
-        # A provider rejects a reasoning item without the item that followed it. If the transcript cannot hold all
-        # items, omit the metadata from which code without the layout would rebuild the reasoning item.
+        # With its metadata, code that ignores the layout sends a reasoning item to the provider again. But the
+        # provider rejects it without the item that followed it. So omit the metadata if the transcript lacks any item.
         keeps_metadata = all(item["type"] in IN_TRANSCRIPT for item in items)
         for index, item in enumerate(_of_type("reasoning", items)):
             self._finish_reasoning(self._attempt.reasoning(index), item, keeps_metadata)
@@ -55,6 +55,7 @@ class ReplyEvents:
             self._finish_text(messages)
 
         calls = _of_type("function_call", items)
+        # `results` is the order in which the model got the last tool results, if that differs from their calls.
         layout = layout_of(items, value.get("results"), self._run_id)
         # The layout goes on the text message. If the reply has tool calls and no text, it goes on the first tool call.
         if items and (self._attempt.text.started or not calls):

@@ -20,7 +20,7 @@ HELD = "%held"
 """A tool's step has the value `{HELD: outcome}` if its result is held back from readers, as for a guardrail."""
 
 _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
-_MAX_OBJECT_BYTES = 100_000  # a step record shares its room with the changes of the context
+_MAX_OBJECT_BYTES = 100_000  # the step record also needs room for the tool's changes of the SDK's context object
 
 
 def parts_of(output: Any) -> list[Any]:
@@ -36,10 +36,13 @@ def storable(tool: FunctionTool, output: Any) -> Any:
     if schema := output_schema_of(tool):
         with suppress(UserError):  # the SDK raises it again after the step
             return for_the_model(output, **schema)
+    # The SDK gives the model `str(output)`. So the output is stored only if it prints the same after a round trip
+    # through JSON. A tuple, for example, does not.
     try:
         is_json = repr(json.loads(to_text(output))) == repr(output)
     except (TypeError, ValueError):
         return str(output)
+    # A dict with the key HELD would be mistaken for a held result.
     return output if is_json and not (isinstance(output, dict) and HELD in output) else str(output)
 
 
