@@ -120,7 +120,8 @@ class ModelCall {
   /** Runs the step, and gives the SDK the parts that it lacks: the buffered ones, or all parts of a stored reply. */
   async #sendReply() {
     const { parts, calls } = await this.#runStep();
-    // The loop compares a repaired or parsed tool call with the one in `lastReply`.
+    // The SDK can change a tool call before it runs the tool, when it parses or repairs the input. The loop detects
+    // that by a comparison with `lastReply`.
     this.#loop.lastReply = this.#liveReply ?? { parts, calls };
     if (!this.#calledProvider) this.#openSdkStream({});
     for (const part of this.#calledProvider ? this.#bufferedParts : parts) this.#enqueue(part);
@@ -130,7 +131,7 @@ class ModelCall {
   async #runStep() {
     // The tool results that no tool has returned, such as denials, must be in the log before the next reply.
     await this.#loop.resultsStored;
-    const tokens = (/** @type {Recorded} */ { parts = [] }) =>
+    const usageOfReply = (/** @type {Recorded} */ { parts = [] }) =>
       parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
     for (;;) {
       try {
@@ -139,7 +140,7 @@ class ModelCall {
           // before the step ends. They do not run during a replay, so a later host need not repeat their steps.
           recall,
           streams: true,
-          usageOf: tokens,
+          usageOf: usageOfReply,
         });
       } catch (error) {
         if (!(error instanceof StepFailed)) throw error;
@@ -159,12 +160,13 @@ class ModelCall {
     abortSignal.throwIfAborted();
     // Until the tokens are known, the usage has only the name of the model.
     attempt.usage = [usageOf(this.#model)];
-    // The record names the prompt's attachments, so that later runs can find one that the provider has rejected.
+    // The `mark` names the prompt's attachments in the record, so that later runs can find one that the provider has
+    // rejected.
     attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
 
-    // Send the request. From then on, the SDK has a stream.
+    // Send the request. From then on, the SDK has a stream. `withNumberedCalls` makes the tool call ids unique.
     const { stream, ...response } = await unlessAborted(
       Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
       abortSignal,
@@ -184,6 +186,7 @@ class ModelCall {
           if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
           throw error;
         }
+        // A provider's tool call id can be too long for the log.
         const part = type.startsWith("tool-") ? await withShortId(next.value) : next.value;
         this.#forwardOrBuffer(recorder.add(part));
       }

@@ -86,8 +86,8 @@ export function addsHistoryTo(edits, logged) {
 }
 
 /**
- * Forgets the initial messages of the frontend, but not the new user messages at their end. In a thread that has
- * begun, the history replaces them.
+ * An app can give a chat initial messages, such as a greeting. They look added, but in a thread that has begun, the
+ * history replaces them. This removes them from `added`. The user messages at the end are new, and stay.
  * @param {Edits} edits
  */
 export function dropInitial(edits) {
@@ -108,7 +108,7 @@ export function dropInitial(edits) {
 export function compareWithLog(edits, logged) {
   // Without a baseline, every message of the frontend counts as added. `indexes` has their positions in the log.
   const indexes = logged.flatMap(({ id }, i) => (edits.added.has(id) ? [i] : []));
-  // If the frontend has got some of its messages from runlog, the baseline already covers it.
+  // A shared message that does not count as added is in a baseline. Then the edits are known already.
   const inBoth = logged.filter(({ id }) => edits.shown.some((shown) => shown.id === id));
   if (indexes.length !== inBoth.length) return;
   for (const message of logged.slice(indexes[0], indexes.at(-1) ?? 0)) {

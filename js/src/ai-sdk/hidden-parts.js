@@ -53,8 +53,9 @@ function errorOf(piece) {
 }
 
 /**
- * Removes the item ids that are invalid without the hidden reasoning. After a purge, the model gets the reply as the
- * app has saved it, so the saved form must be a valid prompt.
+ * Removes OpenAI's item ids from a piece, because OpenAI accepts them in a prompt only together with the reasoning,
+ * which is hidden. That matters if the app saves the frontend's messages: once the cluster has deleted the old runs,
+ * the model gets the saved form.
  * @param {any} piece
  */
 function withoutLooseIds(piece) {

@@ -5,7 +5,8 @@
 const finishAfterErrorMs = 250;
 
 /**
- * Returns the tokens of a call as AG-UI counts them. Models of version 2 report plain numbers.
+ * Returns the tokens of a call as AG-UI counts them. A model whose `specificationVersion` is "v2" reports plain
+ * numbers. Newer ones report objects, such as `{ total, cacheRead }`.
  * @param {any} model
  * @param {any} [usage]
  */

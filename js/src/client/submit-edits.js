@@ -1,5 +1,9 @@
-// Carries out the plan of `submit` if the user has changed the conversation instead of adding to it. An edit of a
-// queued message cancels queued runs. Any other edit, and a regenerated reply, begins a new branch.
+// With `submit`, a frontend posts its whole list of messages. posted-messages-plan.js compares the list with the
+// thread, and makes a *plan*: which messages stay, which are new, and what to cancel.
+//
+// This file carries out the plan if the user has changed the conversation instead of adding to it. An edit of a queued
+// message cancels queued runs. Any other edit, and a regenerated reply, begins a new branch. A *point* is the option
+// that says where a new run begins: `{ parentRunId }`, or `{ newBranch: true }` for the start of the conversation.
 import { branchPointAfter, branchPointFor } from "../cluster/branch-search.js";
 import { hasMessage, isUser } from "../conversation/turns.js";
 import { cancellingResume, cancelReplacedInQueue } from "./replaced-run-cancels.js";
@@ -9,7 +13,11 @@ import { createRun } from "./submit-request.js";
 /** @import { Request } from "./submit-request.js" */
 
 /**
- * Replaces the queued runs that the last message edits. It resolves with undefined if the list needs a new plan.
+ * Handles a list whose last message edits a queued one. `sending` has the messages that the user is sending now,
+ * `earlier` those before them, and `unqueued` the queued runs that the edit replaces, the oldest first.
+ *
+ * Usually this only cancels those runs, and resolves with undefined. The caller must then make a new plan. If the
+ * cluster accepts the edit at once, it resolves with the id of the new run.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Plan} plan
@@ -17,7 +25,8 @@ import { createRun } from "./submit-request.js";
 export function editQueued({ log, list: { earlier, sending }, input, options }, thread, { unqueued }) {
   const [{ messages }] = unqueued;
   const posted = [...earlier, ...sending.slice(0, -1)];
-  // The messages of the first run stay up to the edited one, or else up to the first one that the list has dropped.
+  // The oldest replaced run can have several messages. They stay up to the edited one, or else up to the first user
+  // message that the list has dropped.
   let cutAt = messages.findIndex(({ id }) => id === sending.at(-1)?.id);
   if (cutAt < 0) cutAt = messages.findIndex((message) => isUser(message) && !hasMessage(posted, message.id));
   const kept = messages.slice(0, cutAt);
@@ -38,6 +47,8 @@ export function editQueued({ log, list: { earlier, sending }, input, options }, 
  * stay. For example, run r1 has the user message u1 and its reply a1, r2 has u2 and a2, and the user edits u2. Then
  * `before` is u1 a1, `point` is after r1, and the open interrupts of r2 are cancelled. If one run has imported all four
  * messages, `point` is the start of a new branch, and `missing` is u1 a1.
+ *
+ * The run also brings the `results` of the frontend's tools, and the `added` messages.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Branch} newest

@@ -10,11 +10,11 @@ const mark = Symbol.for("@runlog/client/1/agent");
 /**
  * Returns an object that stands for the name of an agent, also in JSON and in a query.
  * @param {string} name
- * @param {unknown[]} extra
+ * @param {unknown[]} extra only to warn a caller who passes options
  */
 export function defineAgent(name, ...extra) {
   warnOfOptions("defineAgent", extra, "Give them to ask or serve");
-  checkName("the name of an agent", name ?? null);
+  checkName("the name of an agent", name ?? null); // `checkName` would accept undefined, but it rejects null
   return Object.freeze({ name, [mark]: true, toJSON: () => name, toString: () => name });
 }
 

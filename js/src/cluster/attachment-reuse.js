@@ -1,22 +1,23 @@
-// A host often has the messages of a thread already when it reads them in another form. This file puts their
-// attachments into the thread's cache, so that they are not downloaded again.
+// A host has the messages of its run, with their attachments, and then reads the same conversation as a prompt. To keep
+// that response small, the node replaces each attachment with a *mark*, which contains the attachment's digest. The
+// thread's cache would download each attachment that it lacks. This file first takes them from the host's messages.
 import { digest } from "../platform/digest.js";
 import { minAttachmentChars } from "./thread-cache.js";
 /** @import { ThreadCache } from "./thread-cache.js" */
 
 /**
- * Caches the attachments that a response needs and that these messages contain. It searches the newest messages first.
+ * For each mark in a response, caches its attachment if the messages contain it. It searches the newest messages first.
  * @param {ThreadCache} cache
  * @param {unknown[]} messages
  * @param {unknown} response
  */
 export async function addAttachmentsFrom(cache, messages, response) {
-  const digests = Array.from(JSON.stringify(response).matchAll(cache.markPattern), ([, name]) => name);
-  const missing = new Set(digests.filter((name) => !cache.attachments.has(name)));
+  const digests = Array.from(JSON.stringify(response).matchAll(cache.markPattern), ([, hash]) => hash);
+  const missing = new Set(digests.filter((hash) => !cache.attachments.has(hash)));
   for (let at = messages.length - 1; at >= 0 && missing.size > 0; at--) {
     for (const text of attachmentsIn(messages[at])) {
-      const name = await digest(text);
-      if (missing.delete(name)) cache.addAttachment(name, text);
+      const hash = await digest(text);
+      if (missing.delete(hash)) cache.addAttachment(hash, text);
     }
   }
 }

@@ -10,7 +10,7 @@ import { runPath, threadPath } from "./api-paths.js";
 /** @import { Branch, Init, Json, Nodes, RunInfo } from "../types.js" */
 
 /**
- * Caches the results of `actedOnBy` for ended runs, because each later turn needs them again.
+ * Returns a client's cache of the results of `actedOnBy` for ended runs. Each later turn needs them again.
  * @type {(nodes: object) => Cache<string[]>}
  */
 const cacheOf = perObject(() => new Cache());
@@ -32,6 +32,7 @@ export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) 
    */
   const actedOn = new Map();
   for await (const run of runsOf(nodes, threadId, new Set(candidates.flat()), init)) {
+    // A run with the status "waiting" has ended normally, with interrupts of its own.
     const hasFinished = run.status === "completed" || run.status === "waiting";
     if (!hasFinished) actedOn.set(run.runId, await actedOnBy(nodes, run, init));
   }

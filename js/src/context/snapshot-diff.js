@@ -1,6 +1,10 @@
 // A tool may change the context object of its framework, and its step record stores these changes for the next host.
 // This file finds them: it compares two snapshots of the object, from before and after the tool. For example,
 // `user.name = "Ann"` becomes the change `["set", ["user", "name"], "Ann"]`.
+//
+// A snapshot has the `value` itself, and for an object, an array or a Map the snapshots of its `entries`. An *atomic*
+// object (a Set, a Date or bytes) has only a fingerprint of its `content`. `privateState` is a fingerprint of the
+// private fields that getters expose.
 import { NotData, encode } from "./context-codec.js";
 /** @import { Snapshot } from "./snapshot.js" */
 
@@ -25,7 +29,7 @@ import { NotData, encode } from "./context-codec.js";
 export function* changesBetween(before, after, path = [], skipped = new Set()) {
   if (!Object.is(before.value, after.value)) return yield ["set", storablePath(path), encode(after.value)];
   if (before.content !== after.content) return yield ["fill", storablePath(path), encode(after.value)];
-  if (before.privateState !== after.privateState) throw new NotData(); // `apply` cannot write private fields
+  if (before.privateState !== after.privateState) throw new NotData(); // a new host cannot write private fields
   const { entries, value } = after;
   if (!before.entries || !entries || skipped.has(value)) return;
   skipped.add(value);

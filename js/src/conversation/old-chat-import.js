@@ -12,7 +12,7 @@ const roles = ["user", "assistant", "reasoning", "tool"];
  * @param {Json[]} posted
  */
 export function oldChatOf(posted) {
-  // The set drops exact duplicates, as the node does.
+  // `withoutExtras` keeps only the fields of AG-UI. The set of JSON texts drops exact duplicates, as the node does.
   const texts = new Set(
     posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(withoutExtras(message))),
   );

@@ -1,16 +1,19 @@
-// Classifies the errors that the requests of a held run can get, and creates the errors that stop its work.
+// A held run is a run whose lease this process has. This file classifies the errors that its requests can get, and
+// creates the errors that stop its work.
 import { isTransient } from "../cluster/request-failures.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../errors.js";
 
 /**
- * Reports whether a host retries a request after this error.
+ * Reports whether a host retries a request after this error. It does not wait for an upgrade of the cluster
+ * (`upgrade_pending`).
  * @param {RunlogError} failure
  */
 export const isRetryable = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
- * Reports whether an event was rejected because of its content. The run itself can continue.
+ * Reports whether an event was rejected because of its content. The run itself can continue. A `CallInDoubt` does not
+ * count: a proxy has rejected the request for a child run, but an earlier attempt may still create that child.
  * @param {unknown} error
  * @returns {error is RunlogError}
  */

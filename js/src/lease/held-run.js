@@ -1,6 +1,12 @@
 // A held run is a run whose lease this process has. It is the host's handle on the run: its signal tells the agent when
 // to stop, and all writes and the release go through it. Other copies of this package use these objects, so their
 // properties keep their names.
+//
+// A *claim* is a host's request for ready runs. A *drain* is the graceful stop of a host. A *deferred* child is a run
+// that starts only when this run has ended.
+//
+// JavaScript cannot stop the function of a step, so it can still run after a cancel or a timeout. Work that waits for
+// the end of the run would then overlap with it. `awaitFunctions` and `awaitFunctionsBefore` delay the end for that.
 import { readRun, runPath } from "../cluster/api-paths.js";
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
@@ -40,7 +46,7 @@ export class HeldRun {
   #stop = sharedController();
   /** Aborts the requests that follow the end of the work. */
   #abandon = sharedController();
-  /** Aborts when nothing is left to wait for after a cancel. */
+  /** Aborts when the host stops waiting for the functions of steps: it releases the run, or they have returned. */
   #mayEnd = new AbortController();
   /** Whether the run still needs its lease after its work has stopped, because functions of steps still run. */
   awaitsFunctions = false;
@@ -57,7 +63,8 @@ export class HeldRun {
    */
   wake;
   /**
-   * What this process does with the run. `claimed`: a lock protects it, and whoever has the lock may write.
+   * What this process does with the run: nothing ("idle"), or it writes events ("written"). "claimed" means that the
+   * lease serves as a lock, as for TanStack AI, and that the owner of the lock may begin to write.
    * @type {"idle" | "claimed" | "written"}
    */
   use = "idle";
@@ -128,7 +135,7 @@ export class HeldRun {
     this.threadId = run.threadId;
     this.holder = run.holder;
     this.epoch = run.epoch;
-    /** How many leases the run has had, with this one. */
+    /** How many leases the run has had, with this one. Each lease adds 1 to the epoch. See `epochsPerCycle`. */
     this.leases = run.epoch % epochsPerCycle;
     /** The number of events in the log. */
     this.tail = run.tail;
@@ -191,9 +198,11 @@ export class HeldRun {
   }
 
   /**
-   * Keeps the lease of a cancelled run while the functions of its steps still run, if the run's end would let other
-   * work begin. The cluster ends the run when the time of the cancel is over. A host that releases the run stops
-   * waiting. A host that cannot reach the cluster keeps waiting.
+   * After a cancel, waits for the functions of steps, and keeps the lease meanwhile. It does so only if the run's end
+   * would let other work begin (`cancelWaits`), such as a deferred child or the next run under a concurrency limit.
+   *
+   * The wait also ends if this host releases the run, or the cluster ends it because the time of the cancel is over. A
+   * host that cannot reach the cluster keeps waiting.
    * @param {Promise<unknown>} returned settles when the functions have returned
    */
   async awaitFunctions(returned) {
@@ -211,24 +220,23 @@ export class HeldRun {
   }
 
   /**
-   * Delays the end of the run if it would start a deferred child, because the function of a timed-out step can still
-   * run.
+   * Before the run ends with a status, waits for the functions of steps that still run, as after a timeout. It does so
+   * only if that end would start a deferred child, and at most for `endWithinMs`.
    * @param {string} status of that end
    * @param {Promise<unknown>} returned settles when the functions have returned
    */
   async awaitFunctionsBefore(status, returned) {
-    const over = new AbortController();
+    const stopReading = new AbortController();
     // `endWaits` lists the statuses for which a deferred child would start. So this resolves at once if no child waits
     // for this status, and otherwise with `returned`.
-    const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then(
-      (run) => run.endWaits?.includes(status) && returned,
-    );
+    const init = { signal: stopReading.signal, patienceMs: Infinity, urgent: true };
+    const waited = readRun(this.#nodes, this.runId, init).then((run) => run.endWaits?.includes(status) && returned);
     // If the work has stopped already, the run's signal would end the wait at once. Then only `#mayEnd` ends it early,
     // and `awaitsFunctions` keeps the lease renewed.
     this.awaitsFunctions = this.signal.aborted;
     const signal = this.awaitsFunctions ? this.#mayEnd.signal : this.signal;
     await settlesWithin(unlessAborted(Promise.race([returned, waited]), signal), endWithinMs);
-    over.abort();
+    stopReading.abort();
   }
 
   /** Starts a replay: the next events repeat the run from its first event on, and are compared with the log. */
@@ -290,7 +298,8 @@ export class HeldRun {
    * @param {string} message of the run's error, if no host can continue it
    */
   async giveBack(message) {
-    this.over = true; // a renewal would find the lease lost, and end the request
+    // Set `over` in advance, which stops the renewals. Otherwise one could find the lease lost, and abort this request.
+    this.over = true;
     this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
       () => true,
       fallback(false, "upgrade_pending"),
@@ -337,5 +346,8 @@ export class HeldRun {
   }
 }
 
-/** A cluster that forgets ids adds a multiple of this to the epochs of new runs. */
+/**
+ * A cluster can forget a run, and its id can then be used again. The epochs of such a new run must be higher than the
+ * old ones, so they begin at a multiple of this number.
+ */
 export const epochsPerCycle = 1e9;

@@ -6,6 +6,9 @@
 // record lists them, so that after a crash the next host can append the missing ones.
 //
 // The program runs some built-in tools itself, such as a shell. This file also finds their results in the next request.
+//
+// An extra with an `activity` is a source or a file. One with a `name` is a tool call, which can have its `result`. One
+// with neither is the result of a call from an earlier reply.
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
@@ -95,6 +98,7 @@ function idChooser({ steps, attempt, liveEvents }, programCallIds) {
     const canKeepId = typeof id === "string" && validCallId.test(id) && !takenIds.has(id) && !steps.hasCall(id);
     const callId = canKeepId ? id : generatedCallId(attempt.step, programCallIds.length + at);
     takenIds.add(callId);
+    // The call's `messageId` is that of its parent, an assistant message of the reply.
     return { at, callId, messageId: liveEvents.takeParentIdForBuiltInCall() };
   };
 }
@@ -111,6 +115,7 @@ export async function finishExtras(steps, request, reply) {
   // The reply has no late extras, or another run has stored it.
   if (reply.late?.runId !== steps.runId) return;
   const extras = extrasOf(request, bodyOf(request, reply));
+  // The first argument is an idempotency key, so that a later host does not append the extra again.
   for (const ids of reply.late.places)
     await steps.storeOnce(`${reply.messageId} ${ids.at}`, eventsOf(extras[ids.at], ids));
 }

@@ -6,7 +6,8 @@
 import { withoutNumber } from "./same-name-warning.js";
 
 /**
- * @typedef {Object} Stored a step record of the scope
+ * @typedef {Object} Stored a step record of the scope. It has the step's name in `begin` if the step has started, and
+ *   in `step` if it has a result. `seen` and `ms` are as below. `dropped` names the model calls that its host left out
  * @property {{ begin?: string, step?: string, seen?: number, ms?: number, dropped?: string[] }} record
  * @property {number} epoch
  * @property {number} time
@@ -51,6 +52,7 @@ export function recordedOrderOf(records, prefix) {
     if (!step) {
       step = newStep(name, record, time, hostStarts.get(epoch));
       steps.set(name, step);
+      // Without `record.seen`, the code had got all results before the record. A dropped call sorts last.
       const seen = onceDropped.has(name) ? afterAllResults : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });
@@ -111,7 +113,7 @@ export function makeCallbackStepsOptional(entries, streaming) {
     const { isCall, step } = entries[index];
     hasStreamEnded ||= step === streaming;
     if (!isCall) continue;
-    const name = withoutNumber(step.name);
+    const name = withoutNumber(step.name); // "save#2" gives "save"
     if (hasStreamEnded && name === withoutNumber(streaming.name)) return;
     if (!hasStreamEnded) callbackNames.add(name);
     if (callbackNames.has(name)) step.optional = true;

@@ -16,7 +16,10 @@ import { OptionalResults } from "./retry-optional-results.js";
 import { SameNameOrder } from "./same-name-warning.js";
 /** @import { Entry, Recorded, Stored } from "./recorded-order.js" */
 
-/** Only a replay with more entries uses `quickTurns`. A shorter one would leave most of those turns unused. */
+/**
+ * `quickTurns` makes a long replay faster, by scheduling a batch of turns of the event loop in advance. Only a replay
+ * with more entries than this uses it. A shorter one would leave most of the batch unused.
+ */
 const manyEntries = 32;
 
 /**
@@ -73,7 +76,7 @@ export class ReplayOrder {
    * @param {AbortController} facts.halt aborts when the host stops, or cannot follow the earlier hosts
    * @param {number} facts.entered when this host entered the scope, as `performance.now` gives it
    * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
-   * @param {import("../lease/held-run.js").Test} [facts.test]
+   * @param {import("../lease/held-run.js").Test} [facts.test] set if the replay only checks the agent's code
    * @param {() => void} [facts.onReplayed] is called when this host has caught up with the earlier ones
    * @param {(step: string) => void} [facts.onReordered] is called if steps with one name may get each other's results
    */
@@ -95,8 +98,11 @@ export class ReplayOrder {
   }
 
   /**
-   * Records that this host calls a step. For a new step, it returns the fields of the start record (`begin`): `seen`,
-   * `ms` and `dropped`. It omits `seen` if no other step is open, because the position of the record then implies it.
+   * Records that this host calls a step. For a new step, it returns these fields for the start record (`begin`):
+   *   - `seen`: how many results the code has got. It is omitted if no other step is open, because the position of the
+   *     record then implies it.
+   *   - `ms`: how long this host has been in the scope. A later host gets at least as long to make the call.
+   *   - `dropped`: the recorded model calls that this host leaves out.
    * @param {string} name
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
@@ -121,7 +127,10 @@ export class ReplayOrder {
     return !step.optional && this.#seen < this.#entries[step.at].seen;
   }
 
-  /** The time of a record implies `ms`, unless this host has spent a second or more in a scope that it has replayed. */
+  /**
+   * Returns the field `ms` of a start record, if it is needed. Without it, a later host counts from this host's first
+   * record. That misses the time of this host's replay, which matters only from one second on.
+   */
   #msToStore() {
     const ms = Math.round(performance.now() - this.#entered);
     return this.#entries.length > 0 && ms >= 1000 ? ms : undefined;
@@ -164,11 +173,14 @@ export class ReplayOrder {
   /**
    * Calls `handOver` when a stored result is due, or the scope has stopped. A result that has no position in the order
    * is handed over in a later turn of the event loop.
+   *
+   * The retry of a failed run also inherits *optional* results: those of steps that began after the failure, as in a
+   * `catch` block. The agent need not call these steps. If it does, they resolve in their original order.
    * @param {string} name
    * @param {() => void} handOver
-   * @param {number} [turn] for an optional result from a retried run: its position among those results
+   * @param {number} [optionalPosition] for an optional result: its position in that order
    */
-  stored(name, handOver, turn) {
+  stored(name, handOver, optionalPosition) {
     const step = this.#stepsByName.get(name);
     const deliver = () => {
       this.#openCalls--;
@@ -176,11 +188,11 @@ export class ReplayOrder {
     };
     if (step?.hasResult && !step.passed && this.#replaying) {
       this.#wait(step, deliver);
-    } else if (turn === undefined) {
+    } else if (optionalPosition === undefined) {
       afterTurn(deliver);
     } else {
       this.#optionalResults ??= new OptionalResults();
-      this.#optionalResults.add(turn, deliver);
+      this.#optionalResults.add(optionalPosition, deliver);
     }
   }
 
@@ -305,8 +317,10 @@ export class ReplayOrder {
     this.#advance();
   };
 
+  /** Returns the advice for the error about a recorded call that this host does not make. */
   #adviceOnMissingCall() {
     const lacksRequest = this.#findRequired(({ step }) => !step.called && isModelCall(step.name));
+    // The prompt has changed if a recorded model call is missing, and this host has sent another request instead.
     if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
     // Only the scope of a step's function has an `outer`, which is that step.
     const why = this.#scope.outer ? "a later step may have used the old reply" : "the request is not inside a step";

@@ -6,8 +6,11 @@
 // If the inbox loses, it must not take messages, because nobody would read them. An agent can say so by aborting the
 // signal of the inbox. For an inbox without a signal, this file finds out whether the agent still waits for it.
 //
-// promise-consumers.js records who waits for the promise of the inbox. If that is a race, the result is certain. If it
-// is an `await` inside an async function, lost-race-guess.js guesses from the steps that the agent calls.
+// promise-consumers.js records the *consumers* of the inbox's promise: each `then` and each `await`. If the consumer is
+// a race, it is certain whether the inbox has lost. If it is an `await` inside an async function, lost-race-guess.js
+// guesses from the steps that the agent calls.
+//
+// A `task` is one call of a step. For an inbox without a signal, `task.audience` is set to its `InboxConsumers`.
 import { LostRaceGuess, competesWithInbox } from "./lost-race-guess.js";
 import { isSettled, patchThen, tryToWin, watchConsumers } from "./promise-consumers.js";
 /** @import { Consumer, WatchedPromise } from "./promise-consumers.js" */
@@ -15,7 +18,10 @@ import { isSettled, patchThen, tryToWin, watchConsumers } from "./promise-consum
 
 /** Tells the open inboxes of one scope (the agent, or the function of a step) when its other steps begin and end. */
 export class Races {
-  /** The number of steps that have ended. Steps that are called in the same round may be entries of one race. */
+  /**
+   * A *round* is the time between the ends of two steps, and this is the number of the current one. An agent calls all
+   * entries of a race together, so only steps from the same round can be in one race.
+   */
   round = 0;
   /** @type {Set<InboxConsumers>} */
   #openInboxes = new Set();
@@ -34,6 +40,7 @@ export class Races {
     for (const inbox of this.#openInboxes) inbox.called(task);
     const isInboxWithoutSignal = task.awaited?.inbox && !task.awaited.signal;
     if (!isInboxWithoutSignal) {
+      // The patched `then` notices when this step enters or wins a race, in which an inbox can lose.
       patchThen(promise, task);
       return () => this.#stepEnded(task, roundOfCall);
     }
@@ -74,6 +81,7 @@ export class InboxConsumers {
   hasWon = false;
   /** Whether `wants` may give another result than the last time. */
   hasChanged = false;
+  /** Is called when `hasChanged` is set. The inbox step replaces it, to wake up and check `wants` again. */
   onChange = () => {};
 
   /**
@@ -86,7 +94,10 @@ export class InboxConsumers {
     this.#inboxPromise = watchConsumers(promise, () => this.joined());
   }
 
-  /** Reports whether the agent still waits for the messages. If so, the inbox must be the next step that ends. */
+  /**
+   * Reports whether the agent still waits for the messages. If so, the inbox must be the next step that ends, because
+   * this call can make it the winner of an open race. It also resets `hasChanged`.
+   */
   wants() {
     this.hasChanged = false;
     return this.hasWon || this.#reachesAgent(this.#inboxPromise);
@@ -146,6 +157,8 @@ export class InboxConsumers {
    * @param {WatchedPromise} watched
    */
   #stillWaits(consumer, watched) {
+    // `chained` is the promise that the consumer's `then` has returned. If a method such as `Promise.race` has called
+    // `then`, `combinator` is its name, and `settlers` are the `resolve` and `reject` of its promise.
     const { chained, settlers = [], combinator } = consumer;
     if (chained?.consumers.length) return this.#reachesAgent(chained);
     if (isSettled(consumer)) return false;

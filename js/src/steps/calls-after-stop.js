@@ -6,9 +6,10 @@ import { turn } from "../platform/timers.js";
 /** The most rounds that are rejected. That is enough for nested `finally` blocks. */
 const maxRounds = 20;
 /**
- * The limit for jobs in a queue that runs share. A run can have many, and a job that never returns blocks the queue.
+ * The most rounds for *jobs*: functions that a queue runs for several runs, such as a rate limiter. A run can have many
+ * jobs, and one that never returns blocks the queue for the other runs.
  */
-const maxJobs = 1000;
+const maxRoundsOfJobs = 1000;
 
 /** Handles the late calls of one scope, which is the agent or the function of a step. */
 export class LateCalls {
@@ -28,7 +29,7 @@ export class LateCalls {
   refuse(why, isJob) {
     if (!this.#round) {
       this.#rounds++;
-      if (this.#rounds > (isJob ? maxJobs : maxRounds)) return new Promise(() => {});
+      if (this.#rounds > (isJob ? maxRoundsOfJobs : maxRounds)) return new Promise(() => {});
       this.#round = turn().then(() => {
         this.#round = undefined;
       });

@@ -40,9 +40,10 @@ export class CodeChanges {
   /** @param {string} marker */
   #choosePath(marker) {
     if (this.#fitsNewPath(marker)) return this.#storeMarker(marker);
-    // Waiting would let other results overtake this one, unless the replay itself waits for a recorded call.
+    // The earlier host has made calls that this host has not repeated. If a stored result comes next, decide at once:
+    // during a wait, that result would reach the agent before this one.
     if (!this.#scope.order.isCallDue) return false;
-    // A parallel branch may still make that call in this turn of the event loop.
+    // The replay waits for a recorded call instead. A parallel branch may still make it in this turn of the event loop.
     return turn().then(() => (this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false));
   }
 
@@ -51,6 +52,7 @@ export class CodeChanges {
     const scope = this.#scope;
     const wasTakenByEarlierHost = scope.past.attemptsOf(marker) > 0;
     if (wasTakenByEarlierHost) return true;
+    // `order` replays the recorded calls. `missing` is the first one that this host must make, and has not made.
     const hasRepeatedAllCalls = !scope.order.isBehind || scope.order.missing === undefined;
     return hasRepeatedAllCalls;
   }

@@ -52,7 +52,7 @@ export const thrownIn = (error) => (thrown.has(error) ? thrown.get(error) : erro
 /** Ends a waiting step after the agent or the step that has called it has ended. User code never sees this error. */
 export class Abandoned extends Error {}
 
-/** The text of an error is cut here, so that its record always fits into an append. */
+/** The limit for the error text in the record of a step, so that the record always fits into an append. */
 const maxChars = 100_000;
 
 /**
@@ -69,7 +69,7 @@ export function textOf(error) {
   }
 }
 
-/** The most bytes of each text in the record of a failure, and of each stack. */
+/** The default limit of `cut`, for the details of a failure. All stacks of one error together also have this limit. */
 const maxBytes = 32 << 10;
 /** The most errors of one chain of causes whose stacks are kept. */
 const maxChainLength = 16;
@@ -106,6 +106,7 @@ export function stackOf(error) {
   try {
     if (typeof error?.stack !== "string") return undefined;
     const chain = new Set([error]);
+    // The set grows during the loop, and takes each cause only once. An AggregateError has its causes in `errors`.
     for (const link of chain) {
       stacks.push(singleStackOf(link));
       for (const cause of [thrownIn(link), ...(Array.isArray(link?.errors) ? link.errors : [])])

@@ -60,7 +60,8 @@ export class Inbox {
       const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
-        // The outbox, which is the run's queue of appends, calls this function directly before the append.
+        // The outbox, which is the run's queue of appends, calls this function directly before the append. It skips its
+        // check of the size, because the cluster itself has chosen these events.
         await this.#outbox.storeUnchecked(async () => {
           await throwUnlessAwaited(task);
           return [...events, serializeEvent(stepRecord({ step: task.name, value: inputs }))];
@@ -94,8 +95,9 @@ async function throwUnlessAwaited(task) {
   if (task.scope.abandons(task)) throw new Abandoned();
   // Only an inbox without an AbortSignal has an `audience` (lost-race-detection.js). Its `wants` reports whether any
   // code still awaits the inbox. With an AbortSignal, the agent waits until that aborts.
-  task.isDecided = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
-  if (task.isDecided) return;
+  const isStillAwaited = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
+  task.isDecided = isStillAwaited;
+  if (isStillAwaited) return;
   if (task.audience)
     warnOnce(
       `the inbox ${task.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`,
@@ -114,6 +116,7 @@ async function throwUnlessAwaited(task) {
  */
 export function endingWith(task, signal, outcome, waits) {
   const { scope, name } = task;
+  // `ready` resolves when steps can begin. Only then is `scope.past` known, which has the records of earlier hosts.
   const ready = scope.ready();
   return new Promise((resolve, reject) => {
     const abort = () =>

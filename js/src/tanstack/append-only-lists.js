@@ -18,7 +18,8 @@ async function requireNextOffset(response) {
 }
 
 /**
- * Returns the name of a stream. Parts may contain any characters, and different parts give different names.
+ * Returns the name of a stream. Parts may contain any characters, and different parts give different names. The escapes
+ * have `=` instead of `%`, so that the name is the same in a URL and after its decoding: "a/b" becomes "a=2Fb".
  * @param {string} prefix
  * @param {...string} parts
  */
@@ -55,7 +56,7 @@ export class ValueList {
     });
   }
 
-  /** Returns the number of values. It is 0 if there is no list. */
+  /** Returns the number of values. It is 0 if there is no list, for which the node responds `stream_not_found`. */
   async length() {
     return this.#nodes.send(`${this.#path}?offset=now`, {}, requireNextOffset).catch(fallback(0, "stream_not_found"));
   }

@@ -1,6 +1,6 @@
-// A tool call that has raised an interrupt can have two ids. `chat` finds the decision on the call by the id that the
-// model has sent. But models can reuse an id, and the transcript then renames the newer call. This file translates
-// between the two.
+// A tool call that has raised an interrupt can have two ids. `chat`, the agent loop of TanStack AI, finds the decision
+// on the call by the id that the model has sent. But models can reuse an id, and the transcript then renames the newer
+// call. This file translates between the two.
 import { findCall, openCallIds } from "../conversation/call-ids.js";
 import { idInChatOf } from "./approved-call-handover.js";
 /** @import { History } from "../types.js" */
@@ -33,8 +33,9 @@ export function takenCallIds({ messages, interrupts }) {
 }
 
 /**
- * Returns the history with the tool call id of each interrupt as the messages of this branch have it. The ids differ if
- * the transcript has renamed a call only because another branch had used its id.
+ * Returns the history with the tool call id of each interrupt as the messages of this branch have it. An interrupt has
+ * the id from the transcript of the whole thread. If only another branch had used that id before, the thread has
+ * renamed the call, but this branch has not.
  * @param {History} history
  * @returns {History}
  */

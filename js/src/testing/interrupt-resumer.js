@@ -1,5 +1,7 @@
 // In a crash test, the user's function `answer` stands in for the person who decides on interrupts. This file calls it
 // for each new interrupt of one trial, and creates the runs that resume them.
+//
+// A *trial* is one execution of the agent in that test. The *subject* has the agent and the options of `crashTest`.
 /** @import { Question } from "../../testing.js" */
 /** @import { RunInfo } from "../types.js" */
 /** @import { Subject, Trial } from "./trial.js" */
@@ -41,6 +43,7 @@ export class InterruptResumer {
         resume.push({ interruptId: entry.interruptId, status: "resolved", payload: await answer?.(interrupt) });
       }
       if (resume.length === 0) continue;
+      // The option `metadata` is for the tested agent, and not for runs in other threads.
       const metadata = threadId === testedThreadId ? this.#subject.metadata : undefined;
       await log.ask({ resume }, { threadId, agent, metadata, runId: `${prefix}answer-${this.#resumed.size}` });
     }

@@ -17,7 +17,8 @@ import { reportOf } from "./trial-report.js";
 const shortestPollMs = 3;
 const longestPollMs = 50;
 /**
- * A run that waits for its caller or a limit becomes ready with a delay. So a trial gets this long before it is stuck.
+ * A trial can look stuck although it is not: a run that waits for its caller or for a limit becomes ready with a delay.
+ * So a trial with open runs and nothing due counts as stuck only after this time.
  */
 const settleMs = 250;
 
@@ -30,7 +31,7 @@ export class TrialScheduler {
   #timeoutMs;
   /** @type {Map<Trial, Running>} */
   #running = new Map();
-  /** The number of trials that start or stop. */
+  /** The number of trials that are starting or stopping. No time is skipped meanwhile. */
   #startingOrStopping = 0;
   /** How far the time of the log is ahead of `performance.now`. A test can have set `Date` to any time. */
   #aheadMs;
@@ -94,7 +95,7 @@ export class TrialScheduler {
   async #round() {
     const began = performance.now();
     const trials = [...this.#running];
-    // `trial.changes` counts all that happens in a trial.
+    // `trial.changes` counts all that happens in a trial. The number of trials is added to notice starts and ends.
     const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size);
     const before = changes();
     const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
@@ -136,6 +137,7 @@ export class TrialScheduler {
    */
   async #poll(trial) {
     const idle = await trial.idleState(this.#aheadMs);
+    // `dueAt` is when the trial's first sleep or timeout ends. With Infinity, nothing is due, so it is over or stuck.
     if (!idle || idle.dueAt < Infinity) return idle;
     if (idle.runs.some(({ ended }) => !ended) && performance.now() < idle.since + settleMs) return undefined;
     const obstacle = trial.obstacle(idle.runs);
@@ -167,6 +169,7 @@ export class TrialScheduler {
  */
 function skipTargetOf(idleStates) {
   const lastDueAt = Math.max(...idleStates.map(({ dueAt }) => dueAt));
+  // `hasRace` says that a trial has something else due after its `dueAt`.
   const racesDueAt = idleStates.filter(({ hasRace }) => hasRace).map(({ dueAt }) => dueAt);
   return Math.min(lastDueAt, ...racesDueAt);
 }

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta, timezone
 from ._clock import Clock
 
 _MAX_SECONDS = 1e9  # a larger number is a time since 1970 that was given by mistake
-_MAX_TIMEOUT = 400 * 86_400
+_MAX_TIMEOUT_SECONDS = 400 * 86_400  # runlog's limit for every timeout is 400 days
 
 
 def seconds_of(duration: float | timedelta, what: str) -> float:
@@ -25,7 +25,8 @@ def seconds_of(duration: float | timedelta, what: str) -> float:
 def seconds_left(duration: float | timedelta, what: str) -> float:
     """Like `seconds_of`, but a negative duration counts as 0.
 
-    A later host can get one from `deadline - time.time()`, and must still find its step.
+    For example, an agent sleeps for `deadline - time.time()`. On a later host, that can be negative. The call must not
+    raise then, because the replay must still reach its step.
     """
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
     return 0.0 if isinstance(seconds, int | float) and seconds < 0 else seconds_of(duration, what)
@@ -36,7 +37,7 @@ def timeout_of(timeout: float | timedelta | None, what: str = "timeout") -> floa
     seconds = timeout.total_seconds() if isinstance(timeout, timedelta) else timeout
     if seconds is None:
         return None
-    if isinstance(seconds, int | float) and not 0.001 <= seconds <= _MAX_TIMEOUT:
+    if isinstance(seconds, int | float) and not 0.001 <= seconds <= _MAX_TIMEOUT_SECONDS:
         raise ValueError(f"{what} must be from 0.001 seconds to 400 days, not {timeout}")
     return seconds_of(seconds, what)
 
@@ -48,7 +49,10 @@ def timeout_ms(timeout: float | timedelta | None) -> int | None:
 
 
 def end_of(time: float | timedelta | datetime, clock: Clock) -> int:
-    """Returns the end of a sleep that begins now."""
+    """Returns when a sleep ends that begins now, in milliseconds since 1970 on the run's `clock`.
+
+    A datetime is read as a time of this host's wall clock, and is converted to the run's clock.
+    """
     if not isinstance(time, datetime):
         return clock.after(seconds_left(time, "the time of a sleep, unless it is a datetime,"))
     return max(0, math.ceil(clock.of_wall_time(_with_zone(time).timestamp() * 1000)))

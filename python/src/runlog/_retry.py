@@ -61,10 +61,11 @@ class Backoff:
 
     def allows(self, failures: int, error: Exception) -> bool:
         """Returns whether another attempt follows a failed one."""
+        # `when` gets the user's own exception, also one like SystemExit, which the package has wrapped.
         try:
             return failures < self.attempts and (self.when is None or bool(self.when(original_of(error))))
         except BaseException as raised:
-            if not is_accident(raised):
+            if not is_accident(raised):  # pass on a request to stop, such as a cancel or Ctrl-C
                 raise
             logger.exception("the `when` of a retry has raised, so its step does not try again")
             return False
@@ -75,8 +76,9 @@ class Backoff:
             retry_after_ms = getattr(exception, "retry_after_ms", None)
             if isinstance(retry_after_ms, int | float) and 0 <= retry_after_ms < math.inf:
                 return retry_after_ms / 1000
-        doubled = self.delay * 2.0 ** min(failures - 1, 64) * random.uniform(1, 1.25)
-        return min(doubled, max(self.delay, _MAX_DELAY))
+        doublings = min(failures - 1, 64)  # the limit keeps the power from overflowing
+        doubled = self.delay * 2.0**doublings * random.uniform(1, 1.25)
+        return min(doubled, max(self.delay, _MAX_DELAY))  # a `delay` above one hour is not shortened
 
 
 def _is_plain_function(value: object) -> bool:

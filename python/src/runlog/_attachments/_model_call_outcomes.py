@@ -1,7 +1,12 @@
 """Reads from the step records of an ended run how its model calls have ended.
 
+If a provider rejects an attachment, each later turn would send it again and fail, too. So a later run reads these
+outcomes, and `_rejected_attachment_detection.py` decides from them which attachments get a placeholder.
+
 Providers have no common error code for an attachment that they cannot read. So the HTTP status says whether a prompt
-was rejected, and the words of the error say what it blames.
+was rejected, and the words of the error say what it *blames*.
+
+The *prompt mark* is the part of a model step's record that names the prompt's attachments and models.
 """
 
 import re
@@ -17,7 +22,11 @@ _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
 _REJECTION_STATUSES = (400, 413, 415, 422)
 # What a library says about an attachment that it cannot send. It then makes no request, so there is no status.
 _UNSUPPORTED = re.compile("unsupported|not support|only .{1,80} supported", re.IGNORECASE)
-# What the text of an error blames. The first match counts, and "" means that no attachment is the cause.
+# What the text of an error blames. The first match counts.
+# - "": certainly no attachment, for example an invalid API key. The call does not count as rejected.
+# - "unknown": the text does not show whether an attachment is the cause.
+# - "attachment", "size": an attachment, or the size of the prompt.
+# - "setting": probably the account or a parameter of the request, so an attachment is an unlikely cause.
 _ERROR_PATTERNS = {
     "": r"api.?key (not|exp)|credit balance|schema for|\btools[.\[]\d|tool_result\.|_tokens is",
     "unknown": "timeout while|timed out",  # OpenAI and Gemini return 400 if a good link is slow
@@ -38,7 +47,10 @@ class ModelCall(NamedTuple):
     attachment_names: list[str] | None
     """It is None in the records of earlier versions."""
     models: list[str]
-    """The model that was called, and then the other models for which its prompt was built. It can be empty."""
+    """The model that was called, and then the other models for which its prompt was built. It can be empty.
+
+    For example, a program builds a prompt for A, and then sends it to the fallback B. That gives [B, A].
+    """
     status: int | None
     blamed: str
     """A key of `_ERROR_PATTERNS`, such as "attachment" or "size". It is empty unless the prompt was rejected."""
@@ -60,7 +72,7 @@ async def model_calls_of_run(earlier: EarlierRecords, run_id: str) -> list[Model
     other_failures: list[ModelCall] = []
     has_run_failed = False
     async for record in earlier.records_of(run_id):
-        has_run_failed |= "failure" in record
+        has_run_failed |= "failure" in record  # such a record has the exception of the agent itself
         if _MODEL_STEP.search(str(record.get("step"))):
             calls.append(_model_call_of(record))
         elif cause := record.get("failure") or record.get("cause"):
@@ -68,6 +80,7 @@ async def model_calls_of_run(earlier: EarlierRecords, run_id: str) -> list[Model
 
     if not has_run_failed:
         _exempt_models_that_replied(calls)
+    # If no model step has failed, other code may have called a model directly. Only a clear rejection counts there.
     if all(call.has_succeeded for call in calls):
         calls += filter(_clearly_rejects_attachment, other_failures)
     return [call for call in calls if call.has_succeeded or call.blamed]
@@ -94,7 +107,8 @@ def _model_call_of(record: JsonObject) -> ModelCall:
     status = cause.get("status") or _object(cause.get("members")).get("statusCode")
     text = str(cause.get("message", record.get("error")))[:2000]
     if cause.get("name") == "AI_DownloadError":
-        # The AI SDK could not download an attachment, and made no request. The record describes the prompt before.
+        # The AI SDK could not download an attachment, and made no request. So ignore the record's prompt mark, which is
+        # that of an earlier prompt.
         prompt_mark: JsonObject = {}
         blamed = "attachment" if _is_lasting_download_error(text, status) else "setting"
     else:
@@ -132,6 +146,7 @@ def _is_rejection(text: str, status: object) -> bool:
     """Returns whether the prompt itself was rejected, unlike in an outage."""
     if not status:
         return bool(_UNSUPPORTED.search(text))
+    # 403 and 404 have other causes, such as a wrong model name. They count only if the text names an attachment.
     return status in _REJECTION_STATUSES or (status in (403, 404) and _blamed_by(text, status) == "attachment")
 
 

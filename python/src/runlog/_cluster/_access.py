@@ -1,4 +1,8 @@
-"""Reads the credential with which a client reaches a secure cluster: a key, a ticket, or an access file."""
+"""Reads the credential with which a client reaches a secure cluster: a key, a ticket, or an access file.
+
+A key is the credential of a program. A ticket is a short-lived credential with a part of a key's permissions. An access
+file is JSON that contains one of the two.
+"""
 
 import json
 import os

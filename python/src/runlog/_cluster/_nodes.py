@@ -2,6 +2,12 @@
 
 A client has one current node, which gets all its requests until one of them fails. `_retry_policy.py` has the timeouts
 and pauses. All times are in seconds.
+
+A proxy in front of the nodes can respond to a request itself. Usually that passes, and the request is retried. The
+`rejection_detector` finds out when a proxy rejects a request for good, for example because of its size.
+
+A request is *movable* if it would wait long at a silent node, as a long poll does. When another request finds that node
+silent, the movable ones are aborted, so that they are retried elsewhere.
 """
 
 import asyncio
@@ -131,9 +137,9 @@ class Nodes:
         - It gives up when `retry_timeout` and `extra_time()` are over, and it has tried each node.
         - `wait` is the time for which the request asks the node to wait, as in a long poll.
         - A request that gets one of the `final_codes` is not repeated.
-        - If a proxy rejects the request for good, `look_up` finds its outcome.
+        - If a proxy rejects the request for good, `look_up` asks a node whether an earlier attempt was carried out.
         - `is_outcome_unknown` says that the caller has made an attempt already, which may have been carried out.
-        - An `urgent` request does not wait for a request slot.
+        - A client sends only a limited number of requests at once, each in a *slot*. An `urgent` one needs no slot.
         - The value of a header can be a function, which each attempt calls.
         """
         content = _encoded_body(body)
@@ -145,6 +151,7 @@ class Nodes:
         )
         detector = self.rejection_detector
         while True:
+            # The wait for a slot extends the deadline, as long as other requests get responses.
             retries.deadline = await slots.take(retries.deadline)
             url = self.current
             timeout = retries.begin_attempt(len(content))
@@ -158,6 +165,7 @@ class Nodes:
             except NoAnswer as error:
                 failure = retries.record_no_response(url, error)
             else:
+                # `json_of` gives None for all but a successful response of runlog. `error_of` raises final errors.
                 if (result := json_of(method, path, response, data)) is not None:
                     detector.record_success()
                     return result
@@ -186,9 +194,10 @@ class Nodes:
             await asyncio.sleep(0.5)
 
     async def probe(self, seconds: float) -> bool:
-        """Sends a cheap request to the current node. Without a response in time, all requests there move on.
+        """Checks with a cheap request that the current node responds within `seconds`.
 
-        A single address gets three probes, so that a proxy gives one to each node. Returns whether all were silent.
+        If it does not, the client switches to the next node, and aborts its requests to the silent one. A client with
+        a single address sends three probes, so that a proxy gives one to each node. Returns whether all were silent.
         """
         url = self.current
 
@@ -250,7 +259,9 @@ class Nodes:
     ) -> None:
         """Leaves the node at which an attempt has failed. It raises the failure if the request gives up."""
         self.switch_from(url)
-        if retries.was_node_silent:  # behind a proxy's address, the retries of waiting requests can reach another node
+        # Abort the long polls at a silent address, so that they are retried. Even if that is the only address, a proxy
+        # behind it can send the retries to another node.
+        if retries.was_node_silent:
             await self._transport.abandon(url, only_movable=True)
         decision = retries.decide(failure, extra_time)
         if decision == "give up":

@@ -46,8 +46,8 @@ class ChangeTracker:
 
     def __init__(self, execution: Execution, context: object) -> None:
         self._execution, self._context = execution, context
-        # For each running tool: the snapshot at its start, and one after each change that was stored since. A new host
-        # can be in any of these states when it applies the tool's changes.
+        # The *baselines* of each running tool: the snapshot at its start, and one after each change that was stored
+        # since. A new host can be in any of these states when it applies the tool's changes.
         self._running: dict[Attempt, list[Node]] = {}
         self._restored: dict[str, JsonObject] = {}  # the field `context` of each restored record, by step name
         self.persists_across_runs = False
@@ -61,9 +61,9 @@ class ChangeTracker:
         try:
             yield
         finally:
-            olds = self._running.pop(attempt)
+            baselines = self._running.pop(attempt)
             now = snapshot(self._context)
-            if described := self._describe(attempt, olds, now):
+            if described := self._describe(attempt, baselines, now):
                 stored = {"tool": tool, **described}
                 if self.persists_across_runs:
                     stored["lasts"] = True
@@ -82,15 +82,17 @@ class ChangeTracker:
             raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
         self._restored[record.get("step", "")] = stored
         self.has_changed = True
-        if self.persists_across_runs:  # a later run applies this record, too
+        # A later run applies this record before those of the running tools. So their changes must fit this state, too.
+        if self.persists_across_runs:
             for states in self._running.values():
                 states.append(snapshot(self._context))
 
-    def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> JsonObject:
+    def _describe(self, attempt: Attempt, baselines: list[Node], now: Node) -> JsonObject:
         """Returns the `changes` and `beside` of a tool's record, or `lost`. It is empty if nothing has changed."""
+        # A tool that encloses this one does not count as parallel.
         others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
-            changes = self._changes_since(olds, others, now)
+            changes = self._changes_since(baselines, others, now)
         except Unstorable as error:  # the tool has had its effect, so only a host that needs the change fails
             return {"lost": str(error)}
         except Exception as error:
@@ -102,16 +104,18 @@ class ChangeTracker:
             described["beside"] = {other.name: other.step.attempt for other in others}
         return described
 
-    def _changes_since(self, olds: list[Node], others: dict[Attempt, list[Node]], now: Node) -> list[Change] | None:
+    def _changes_since(
+        self, baselines: list[Node], others: dict[Attempt, list[Node]], now: Node
+    ) -> list[Change] | None:
         """Returns None if nothing has changed. `others` has the snapshots of the tools that run in parallel."""
-        changes = changes_between(olds, now, whole_lists=self.persists_across_runs)
+        changes = changes_between(baselines, now, whole_lists=self.persists_across_runs)
         if not changes:
             return None
         if others:
             # The change can build on what the other tools wrote before this tool began. No record has these writes
             # yet, so compare with their older snapshots too.
-            distinct_olds = list(dict.fromkeys(itertools.chain(olds, *others.values())))
-            changes = changes_between(distinct_olds, now, whole_lists=self.persists_across_runs)
+            all_baselines = list(dict.fromkeys(itertools.chain(baselines, *others.values())))
+            changes = changes_between(all_baselines, now, whole_lists=self.persists_across_runs)
         return check_size(changes)
 
     def _apply(self, stored: JsonObject) -> None:
@@ -123,7 +127,7 @@ class ChangeTracker:
         # The tools in `beside` ended after this tool, but can have been restored before it: only the steps of one scope
         # are replayed in order. So apply their newer changes again.
         later = [self._restored[name] for name in beside if name in self._restored]
-        # Sort them by their end: a tool with more running tools beside it has ended earlier.
+        # Sort them by their end. The earlier a tool has ended, the more tools were still running, and are in `beside`.
         later.sort(key=lambda restored: -len(restored.get("beside", ())))
         for tool in (stored, *later):
             apply_changes(self._context, tool["changes"])

@@ -1,4 +1,8 @@
-"""Streams a message to the log in deltas, so that readers see it while the model writes it."""
+"""Streams a message to the log in deltas, so that readers see it while the model writes it.
+
+The run's writer sends an event of `stream` soon, while one of `defer` waits a moment for the next append. Each piece of
+text is also reported to the run's `probe`, with which a crash test can end the host in the middle of a message.
+"""
 
 import threading
 from collections.abc import Callable
@@ -37,7 +41,8 @@ class LiveMessage:
         self.started = False
         self._writer, self._role, self._source = writer, role, source or id
         self._type = "TEXT_MESSAGE" if role == "assistant" else "REASONING_MESSAGE"
-        self._delta_head = b""  # of its CONTENT events. It is made at the start, because most steps have no text
+        # The JSON of each CONTENT event, up to its text. Only `_start` computes it, because most steps have no text.
+        self._delta_head = b""
         self._lock = threading.Lock()
         self._has_ended = False
 

@@ -24,7 +24,7 @@ def loaded_class(name: str, base: type = object) -> type | None:
     # Each call of that function defines the class again. Python lists the newest subclass last, and that one wins.
     classes: list[type] = [base]
     seen: set[int] = set()
-    for cls in classes:
+    for cls in classes:  # breadth-first search: the list grows during the loop
         subclasses: list[type] = type.__subclasses__(cls)
         classes += [sub for sub in subclasses if id(sub) not in seen]
         seen.update(map(id, subclasses))

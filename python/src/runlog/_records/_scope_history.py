@@ -2,6 +2,9 @@
 
 A scope is the agent, or the function of one step. A new host replays this history (see `_replay_order.py`).
 
+One field of a record says what has happened, and holds the step's name: `begin` (it has started), `step` (it has a
+result), `cancelled` (the code has cancelled it), or `retry` (an attempt has failed, and another one follows).
+
 The order of the log is not always the order that the code saw: a call can be stored after a result that the code had
 not received yet. Such a record has the field `seen`, the number of results that the code had received by then.
 """
@@ -81,7 +84,7 @@ def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
         if "step" in record:
             result_count += 1
             entries.append(_UnsortedEntry(result_count, HistoryEntry("result", name, seconds)))
-        else:
+        else:  # the record is a cancel
             entries.append(_UnsortedEntry(seen, HistoryEntry("cancel", name, seconds)))
     entries.sort(key=lambda unsorted: unsorted.sort_key)
     return [unsorted.entry for unsorted in entries]
@@ -112,7 +115,7 @@ def _endings_of(records: Sequence[TimedRecord], names: Sequence[str]) -> dict[st
     for (record, _, _), name in zip(records, names, strict=True):
         cancelled = name in endings and "cancelled" in endings[name]
         if "begin" in record:
-            if cancelled:  # a host that does not know cancels has run the step again
+            if cancelled:  # a host with an older package, which ignores cancel records, has run the step again
                 del endings[name]
         elif not cancelled and "retry" not in record:
             endings[name] = record

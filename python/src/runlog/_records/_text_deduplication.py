@@ -2,7 +2,8 @@
 
 The value in such a record repeats strings of the events, such as signatures and tool arguments. But an append has room
 for only one large event. So the record can store a reference instead: {"runlog.textAt": [2, "delta"]} stands for the
-field `delta` of the third event. The record's field `emitted` says how many events before it belong to that list.
+field `delta` of the third event of the step. If the record has `"emitted": 4`, the step's events are the four that come
+directly before the record in the log.
 """
 
 import functools

@@ -17,10 +17,12 @@ def handle_in_this_process(number: int, fn: Callable[[], object]) -> None:
     def handle(*_: object) -> None:
         fn()
 
-    def block() -> None:  # Python drops a signal that a fork gets before its hooks run
+    def block() -> None:
+        # Python drops a signal that reaches the child before `reset` has run. A blocked signal stays pending instead.
         forking.was_blocked = number in signal.pthread_sigmask(signal.SIG_BLOCK, [number])
 
     def unblock() -> None:
+        # Undo only what `block` has done: nothing if it has not run in this thread, or the signal was blocked before.
         if not getattr(forking, "was_blocked", True):
             signal.pthread_sigmask(signal.SIG_UNBLOCK, [number])
 

@@ -2,6 +2,8 @@
 
 `call` runs a function in a task or in a thread. `run_attached` and `run_detached` enclose that call for one attempt of
 a step: `run_attached` uses the caller's task, and `run_detached` a separate task, which a timeout can leave behind.
+
+To *cut off* an attempt is to cancel its function and the steps inside it, and to wait for them no longer.
 """
 
 import asyncio
@@ -26,9 +28,10 @@ T = TypeVar("T")
 async def call(fn: Callable[[Step], Any], step: Step) -> Any:
     """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited.
 
-    The user's hook `around` encloses the part in the thread, and separately the part in the task.
+    The user can give a hook `around`, which returns a context manager to enclose each step. It encloses the part in the
+    thread, and separately the part in the task.
     """
-    attempt = step._work
+    attempt: Attempt = step._work
     if inspect.iscoroutinefunction(fn):
         return await hooked_in_task(attempt.writer.held_run, attempt, lambda: _value_of(fn(step)))
 
@@ -54,10 +57,12 @@ async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     held_run.raise_if_stopped()
     cancels_before = cancels()
     try:
+        # While the work runs, it is the current attempt, a crash test can see it, and it counts as a running function.
         with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
             return await contain_exits(work())
     except asyncio.CancelledError as error:
         # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
+        # Python 3.10 may have no count (None). Then each cancel counts as real.
         if cancels_before is None or cancels_before != cancels() or held_run.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error

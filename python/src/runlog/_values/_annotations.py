@@ -28,7 +28,10 @@ class Mismatch(TypeError):
 
 
 class _Target(NamedTuple):
-    """What a piece of JSON must become. For `list[Order]`, `cls` is `list` and `args` is `(Order,)`."""
+    """What a piece of JSON must become. For `list[Order]`, `cls` is `list` and `args` is `(Order,)`.
+
+    `arguments` says what the type variables of the enclosing generic class stand for: `{T: Order}` in a `Page[Order]`.
+    """
 
     annotation: Any
     cls: Any
@@ -72,7 +75,7 @@ def _reader_for(data: Any, target: _Target) -> _Reader:
         return lambda data, target: member_of(target.cls, data)
     if is_model(cls):
         return lambda data, target: target.cls.model_validate_json(to_text(data))
-    if scalar := scalar_of(cls):
+    if scalar := scalar_of(cls):  # a class that is stored as one JSON value, such as datetime
         return lambda data, _: scalar.read(data)
     return _container_reader_for(data, cls) or _read_plain
 

@@ -7,7 +7,10 @@ from typing import Any
 
 
 def signature_of(fn: Callable[..., Any]) -> inspect.Signature:
-    """Also reads a function whose annotations have undefined names. Since Python 3.14, these need no quotes."""
+    """Like `inspect.signature`, but it does not raise for an annotation with an undefined name.
+
+    Since Python 3.14, such a name needs no quotes, and `inspect.signature` would try to evaluate it.
+    """
     if sys.version_info >= (3, 14):
         from annotationlib import Format
 

@@ -2,6 +2,9 @@
 
 Such a *failed resume* opens the interrupts again. The next run that resumes them must know what it has decided, and
 which tools have run in it.
+
+A run continues the graph state that an earlier run has stored. A *chain* is such a line of runs: a dict by run id, the
+oldest first. The *lineage* has all runs of the thread that have stored a state, in all branches.
 """
 
 from collections.abc import Collection
@@ -27,7 +30,7 @@ class FailedResumes:
         failed: dict[str, Decisions] = {}
         # The first run of a chain cannot have resumed an interrupt of that chain.
         for run_id in reversed([*run_ids][1:]):
-            if run_id in self._lineage.own_runs:
+            if run_id in self._lineage.own_runs:  # this run, and the failed runs that it retries
                 continue
             decisions = await self.decisions_of(run_id)
             if not decisions:

@@ -11,6 +11,10 @@ For example, the nodes `a` and `b` run in parallel, and one of them changes the 
 
 1. `a` ends, and stores the change with `"beside": ["node b"]`. If the host dies now, the run fails.
 2. `b` ends, and stores an entry with no changes and an empty `beside`. Now a new host can restore the object.
+
+LangGraph identifies each running node by a *namespace*: the path of nodes that leads to it, as in `outer:ID|inner:ID`,
+where ID is a task id. A subgraph has the namespace of its node, and the outermost graph has "". An *operation* is one
+change of the graph's stored state. This module only returns operations, and its callers store them.
 """
 
 import json
@@ -93,7 +97,7 @@ class _Watch:
 
 
 class RuntimeContexts(BaseCallbackHandler):
-    """The context objects of one invocation. A graph inside a node can have its own. Any thread may call this.
+    """The context objects of one call of `invoke`. A graph inside a node can have its own. Any thread may call this.
 
     *Work* is one execution of a node or of a tool. `_running` has all work that runs now, and `_nodes` finds the work
     of a node by its namespace. Each context object has a `_Watch`, whose `writers` are the work that was running when
@@ -101,9 +105,10 @@ class RuntimeContexts(BaseCallbackHandler):
     changes so far are stored with it.
     """
 
-    run_inline = True
+    run_inline = True  # LangChain calls `on_chain_start` directly, and not in a thread of its executor
 
     def __init__(self, saver: _Saver, invocation: str) -> None:
+        """`invocation` is the name of the call of `invoke`. A run can have several."""
         self.run_ids = [saver.store.execution.held_run.run_id]
         """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure."""
         self._saver, self._invocation = saver, invocation
@@ -120,10 +125,14 @@ class RuntimeContexts(BaseCallbackHandler):
             changes = self._saver.store.state.context_changes
             stored = [one for run_id in self.run_ids for one in changes.get((run_id, self._invocation, namespace), ())]
             self._apply(context, stored)
+            # With the `|`, the node that has this very namespace counts as enclosing, too.
             self._watches[namespace] = _Watch(context, self._enclosing_work(f"{namespace}|"))
 
     def apply_to_root(self, stored: Sequence[Any]) -> None:
-        """Applies to the outer graph's context the changes of a rolled-back tool. They are then stored as new ones."""
+        """Applies the stored changes of a tool to the context of the outermost graph. They are then stored as new ones.
+
+        This is for a finished tool whose result is used again, after a rollback of the state has dropped its changes.
+        """
         with self._lock:
             if watch := self._watches.get(""):
                 self._apply(watch.context, stored)
@@ -135,7 +144,7 @@ class RuntimeContexts(BaseCallbackHandler):
                 self._begin(self._nodes.setdefault(namespace, work))
 
     def end_node(self, task_id: str, writes: Sequence[tuple[str, Any]]) -> list[Operation]:
-        """Returns the operations that belong to the writes of a node."""
+        """Records the end of a node, and returns the operations to store together with its writes."""
         with self._lock:
             namespace = next((namespace for namespace in self._nodes if namespace.endswith(task_id)), None)
             if namespace is None:
@@ -180,20 +189,20 @@ class RuntimeContexts(BaseCallbackHandler):
 
     def _apply(self, context: object, stored: Sequence[Any]) -> None:
         """Applies stored changes. If that is impossible, the run fails."""
-        entry: JsonObject = {}  # the last entry that has changed something. An error names its node or tool
+        last_change: JsonObject = {}  # the last entry that has changed something. An error names its node or tool
         try:
             for value in stored:
-                following = json.loads(self._saver.load(value))
+                entry = json.loads(self._saver.load(value))
                 # An entry without changes only updates who else may have written.
-                is_empty = following.get("changes") == []
-                entry = (entry | {"beside": following["beside"]}) if is_empty else following
-                if "lost" in following:
-                    raise Unstorable(following["lost"])
-                apply_changes(context, following["changes"])
-            if beside := entry.get("beside"):
+                is_empty = entry.get("changes") == []
+                last_change = (last_change | {"beside": entry["beside"]}) if is_empty else entry
+                if "lost" in entry:
+                    raise Unstorable(entry["lost"])
+                apply_changes(context, entry["changes"])
+            if beside := last_change.get("beside"):
                 raise Unstorable(f"the {beside[0]} ran at the same time, was cut off, and may have made a part of it")
         except Exception as error:
-            raise self._saver.store.execution.fail(context_lost(entry.get("by"), error)) from error
+            raise self._saver.store.execution.fail(context_lost(last_change.get("by"), error)) from error
 
     def _enclosing_work(self, namespace: str) -> list[_Work]:
         """Returns the running tools and nodes that enclose a namespace."""
@@ -221,7 +230,7 @@ class RuntimeContexts(BaseCallbackHandler):
         operations: list[Operation] = []
         for namespace, watch in self._watches.items():
             others = work.unrelated_in(watch.writers)
-            may_have_written = others != watch.writers
+            may_have_written = others != watch.writers  # this work, or work inside it, is among the writers
             # Work that is cut off runs again, so its changes are not stored now, and it stays among the writers.
             if may_have_written and not cut_off:
                 watch.writers = others

@@ -1,8 +1,10 @@
 """Rejects decisions on interrupts for which the graph no longer waits. LangGraph would silently ignore them.
 
-A person could then believe that an approved tool call has run. An interrupt is stale if the graph has had another turn
-since then (it is *overtaken*), or if another branch has raised it. The conversation's version of the call does not
-matter: a graph that still waits gives its tool the call from the checkpoint.
+A person could then believe that an approved tool call has run. An interrupt is *stale* if the graph has had another
+turn since then (it is *overtaken*), or if another branch has raised it. Only the graph's state counts, and not how the
+conversation shows the tool call: a graph that still waits takes the call from its checkpoint.
+
+A decision is an approval, a denial, or *unclear*: its payload says neither yes nor no, like a free text.
 """
 
 from .._decisions import outdated_error, skipped_call_error
@@ -15,10 +17,12 @@ from ._state_store import StateStore
 async def check_decisions(
     graph: Graph, store: StateStore, reopened: ReopenedInterrupts | None, *, has_messages: bool
 ) -> bool:
-    """Raises if the graph would ignore an approval, or an unclear decision that is all the run brings.
+    """Checks the decisions of this run, and returns whether the graph must run.
 
-    It returns False if the run only closes older interrupts. The graph must not run then, because it would raise its
-    open interrupts again.
+    It raises if the graph would ignore an approval, or an unclear decision that is all the run brings.
+
+    `store` has the graph's stored state and this run's decisions. `reopened` knows what has happened since the
+    interrupts that this run resumes. `has_messages` says whether the run's input has messages.
     """
     decisions = store.decisions()
     overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}
@@ -29,8 +33,9 @@ async def check_decisions(
 
     brings_more = has_messages or bool(current)
     _check_stale(store, stale, brings_more=brings_more)
-    store.resume_values()  # it raises for an approval that the middleware cannot take
+    store.resume_values()  # only a check: it fails the run if HumanInTheLoopMiddleware cannot take an approval
     await _check_approved_calls(graph, store, reopened, current)
+    # A run that only closes stale interrupts must not run a paused graph, which would raise its open interrupts again.
     return brings_more or not open_ids
 
 
@@ -44,7 +49,10 @@ async def _open_interrupt_ids(graph: Graph, store: StateStore) -> set[str]:
 
 
 def _check_stale(store: StateStore, stale: Decisions, *, brings_more: bool) -> None:
-    """A stale approval fails the run. A stale denial does no harm."""
+    """A stale approval fails the run, even if the agent catches the error. A stale denial does no harm.
+
+    A stale unclear decision raises an error that the agent may catch, and only if the run brings nothing else.
+    """
     for id, decision in stale.items():
         consent = consent_in(decision)
         if consent:

@@ -32,7 +32,8 @@ def run_of_caller() -> Run[Any] | None:
     bound_scope = context.get(bound_to)
     if attempt and attempt.returned and bound_scope is attempt.step:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
-    # The adapter of a framework, or the step of a model call, has set the context itself. So it needs no warning.
+    # `current_framework` is set inside the adapter of a framework, such as LangGraph. An adapter, like the step of a
+    # model call, has set the context variables itself. So they name the right run, and need no warning.
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
     if not bound_scope and not is_in_adapter:
         _warn_of_other_agents(run._execution.held_run if run else None)
@@ -54,14 +55,14 @@ def run_for_model_request() -> Run[Any] | None:
 
 
 def _warn_of_other_agents(callers_run: HeldRun | None) -> None:
-    """Warns if an unbound call may be that of another agent.
+    """Records that the caller's run has made an unbound call, and warns if that call may be another agent's.
 
     The worker of a shared queue has the context of the run that has started it, whichever run a job comes from.
     """
     if callers_run:
-        # `is_bound` says that the program has bound all its calls in a run. A call cannot belong to such a run by
-        # mistake.
+        # `is_bound` says that the program has bound all its calls in a run so far. That no longer holds for this run.
         callers_run.is_bound = False
+    # An unbound call cannot come from a run whose calls are all bound. So only the other runs are a risk.
     if all(other is callers_run or other.is_bound for other in working_runs.copy()):
         return
     if callers_run:
@@ -73,7 +74,8 @@ def _warn_of_other_agents(callers_run: HeldRun | None) -> None:
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
     """Does some work in the host's event loop, and blocks the caller's thread until then."""
     execution = run._execution
-    rejection = execution.open_steps.rejection(None)  # set if the run has stopped, so its loop may end
+    # An exception if no step may begin any more, because the run has stopped. Its event loop may then end, too.
+    rejection = execution.open_steps.rejection(outer=None)
     if not rejection and running_loop() is execution.held_run.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"

@@ -1,7 +1,8 @@
 """Reads the interrupts that earlier runs have raised about tool calls, and tells which calls this run may execute.
 
 An interrupt is in one of these states:
-- "approved", "denied", "cancelled": this run has that decision.
+- "approved", "denied", "cancelled": this run has that decision. An *unclear* decision, whose payload says neither yes
+  nor no, counts as "approved". The tool then runs with a warning.
 - "pending", "expired": nobody has decided.
 - "closed": another run has resolved the interrupt.
 """
@@ -18,6 +19,7 @@ from .._steps._scope import escape
 UNDECIDED_STATES = ("pending", "expired", "closed")
 """The states in which this run has no decision."""
 _STATES_BY_PRIORITY = ("denied", "pending", "approved", "cancelled", "expired", "closed")
+"""If a call has several interrupts, the first of these states counts. A denial or a pending one beats an approval."""
 
 
 class CallInterrupt(NamedTuple):
@@ -34,7 +36,7 @@ class ToolCallInterrupts:
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self.denied_call_ids: set[str] = set()
-        """The calls that this run's decisions deny. A tool that has begun must not run again."""
+        """The calls that this run's decisions deny. If an earlier run has begun such a tool, it must not run again."""
         self.unclear_call_ids: set[str] = set()
         """The calls with a decision that is neither an approval nor a denial."""
 
@@ -64,14 +66,15 @@ class ToolCallInterrupts:
         return "approved"
 
     def _was_misread_as_approval(self, call_id: str, payload: object) -> bool:
-        """Returns whether an older version of this package has begun the tool after a denial like `{"approved": 0}`.
+        """Returns whether an earlier host has begun the tool although the payload denies it.
 
-        Such a version treated fewer payloads as denials. The agent must call that step again, or the run would diverge.
+        Older versions of this package took only `False` and `{"approved": False}` as a denial. After `{"approved": 0}`,
+        they began the tool's step. This host must then call that step, too, or its replay would diverge.
         """
         if not has_begun_in_any_scope(self._execution, f"tool:{call_id}"):
             return False
-        has_denial = has_begun_in_any_scope(self._execution, f"denial:{call_id}")
-        return not has_denial and not has_approved_value(payload, False)
+        has_denial_step = has_begun_in_any_scope(self._execution, f"denial:{call_id}")
+        return not has_denial_step and not has_approved_value(payload, False)
 
 
 def state_of_call(call_id: str, interrupts: list[CallInterrupt]) -> str | None:
@@ -82,7 +85,7 @@ def state_of_call(call_id: str, interrupts: list[CallInterrupt]) -> str | None:
 
 def has_begun_in_any_scope(execution: Execution, step: str) -> bool:
     """Returns whether a step with this name has begun, in the agent or inside another step."""
-    ending = f"/{escape(step)}#1"
+    ending = f"/{escape(step)}#1"  # steps are numbered, and `#1` is the first one with this name in its scope
     return any(f"/{full_name}".endswith(ending) for full_name in execution.journal.attempt_counts)
 
 

@@ -26,7 +26,7 @@ class TrackedCall:
     reply_id: str | None
     """The id of the assistant message with the tool call. None for a silent reply, and "" for one of an earlier run."""
     request_position: str | None = None
-    """How far the conversation had come in the request whose reply has the tool call. See `position_of`."""
+    """Identifies the tool results in the request whose reply has the tool call. It is a hash from `position_of`."""
     earlier: EarlierCall | None = None
     """Set if the tool call was made in an earlier run."""
     is_delivered: bool = False
@@ -49,7 +49,10 @@ class TrackedCall:
 def match_new_result(
     calls: Iterable[TrackedCall], sent: SentResult, request_position: str | None, *, is_silent: bool
 ) -> TrackedCall | None:
-    """Returns the tool call for a result at the end of a request, or None if calls of several replies match."""
+    """Returns the tool call for a result at the end of a request, or None unless calls of exactly one reply match.
+
+    `request_position` and `is_silent` describe the request that carries the result.
+    """
     id, fingerprint = sent.id, sent.fingerprint
 
     def is_candidate(call: TrackedCall) -> bool:
@@ -61,7 +64,8 @@ def match_new_result(
     candidates = _prefer(candidates, lambda call: call.has_id(id))
     candidates = _prefer(candidates, lambda call: call.fingerprint == fingerprint)
     candidates = _prefer(candidates, lambda call: call.is_silent == is_silent)
-    # Drop the tool calls that have their result, and those that the model made only after it saw this result.
+    # Drop the tool calls that have their result. Also drop those with the same `request_position`: the model made them
+    # in reply to a request that already had this result.
     candidates = [call for call in candidates if not call.is_paired and call.request_position != request_position]
     # The library can have run only the tool calls that it has received.
     candidates = _prefer(candidates, lambda call: call.is_delivered)
@@ -72,6 +76,7 @@ def match_new_result(
 def match_old_result(calls: Iterable[TrackedCall], sent: SentResult) -> TrackedCall | None:
     """Returns the tool call for a result that the model has already replied to. The match must be unique."""
     id, fingerprint = sent.id, sent.fingerprint
+    # The fingerprint is None if the request lacks the tool call, because the provider keeps the conversation.
     candidates = [call for call in calls if call.has_id(id) and fingerprint in (None, call.fingerprint)]
     return candidates[0] if len(candidates) == 1 and not candidates[0].is_paired else None
 

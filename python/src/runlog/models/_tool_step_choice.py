@@ -1,4 +1,6 @@
-"""Chooses the step as which a durable tool runs, by finding the model's tool call that the invocation serves.
+"""Chooses the step in which a durable tool runs, by finding the model's tool call that it serves.
+
+A *tool call* is the model's request for a tool. An *invocation* is a library's call of the tool's Python function.
 
 The tool's step is named after its tool call, and stores the call's result. But most libraries give a tool only its
 arguments, and not the id of the call. So the invocation is compared with the open tool calls of this run, and then with
@@ -23,18 +25,19 @@ async def choose_tool_step(execution: Execution, invocation: ToolInvocation) -> 
     # A tool has its own conversation, so an invocation inside another tool cannot serve the thread's earlier calls.
     is_in_tool = execution.singleton(ScopeStates).is_in_tool()
     earlier_calls = [] if is_in_tool else await execution.singleton(EarlierCalls).all()
-    log_id = logged_id(invocation.call_id or "")
+    log_id = logged_id(invocation.call_id or "")  # the id as the log has it: a long one is hashed
     earlier_call_with_id = _find_by_id(earlier_calls, log_id)
     if log_id and not earlier_call_with_id:
         await _reject_if_decided_elsewhere(execution, log_id)
     earlier_matcher = EarlierCallMatcher(execution, invocation, earlier_calls)
 
-    # The calls of this run come first. But if an earlier call has the id, only the same id can compete with it.
+    # The calls of this run come first. But a call of an earlier run with the invocation's id is strong evidence. Then a
+    # call of this run wins only if it has that id, too.
     if step := ToolCallMatcher(execution, invocation).take_best(needs_id=earlier_call_with_id is not None):
         return step
     if earlier_call_with_id:
         return earlier_matcher.take([earlier_call_with_id])
-    if invocation.call_id in execution.has_result_by_call_id:
+    if invocation.call_id in execution.has_result_by_call_id:  # the keys include the calls without a result
         # The id names a call of this run that is not available, for example because the tool has run for it already.
         # The invocation must not take an unrelated earlier call that only has the same arguments.
         return invocation.standalone_step
@@ -54,7 +57,9 @@ async def _reject_if_decided_elsewhere(execution: Execution, log_id: str) -> Non
     Another run has got that approval and has run the tool. This run must not run the tool again.
     """
     scopes = execution.singleton(ScopeStates)
+    # The id belongs to a call that this run has made or serves, or to the separate conversation of a tool.
     if log_id in scopes.used_call_ids or scopes.is_in_tool():
         return
+    # "Undecided" means that this run has no decision on the interrupt. Another run can have had one.
     if interrupt_state := await execution.singleton(EarlierCalls).undecided_interrupt_about(log_id):
         raise not_approved_error(log_id, interrupt_state)

@@ -39,7 +39,10 @@ class AgentInput:
         self._model_name = ""
 
     async def prepare(self, options: dict[str, Any], *, with_last_agent: bool) -> None:
-        """Chooses the first agent and builds its input. It takes `input` out of the options."""
+        """Chooses the first agent and builds its input. It takes `input` out of the options.
+
+        With `with_last_agent`, the first agent is the one to which the last handoff of the conversation has led.
+        """
         if with_last_agent:
             self.first_agent = self._agent_named(await self._read_last_handoff(), otherwise=self._root_agent)
         self._model_name = name_of_model(self._config.model or self.first_agent.model)
@@ -47,13 +50,15 @@ class AgentInput:
             self.input = await self._with_placeholders(options.pop("input"))
         else:
             self.input = await self._history()
-        if isinstance(self.input, list) and not self._allow_untrusted:  # the host can pass `run.messages` on
+        # Filter the option `input`, too: the host can have made it from the unfiltered `run.messages`.
+        if isinstance(self.input, list) and not self._allow_untrusted:
             self.input = without_untrusted(self.input)
 
     async def use_history(self, later_messages: list[JsonObject], *, instead_of: RunState[Any]) -> None:
-        """Starts from the conversation, because the model has replied since a state was stored.
+        """Starts from the conversation instead of the SDK's RunState that was stored when a run paused for approvals.
 
-        The agent of that state replies first, unless the messages after the state have a handoff.
+        That state is outdated if the model has replied since. `later_messages` are the messages after it. The state's
+        agent replies first, unless these messages have a handoff.
         """
         self.first_agent = self._agent_named(_last_handoff(later_messages), otherwise=current_agent(instead_of))
         self.input = await self._history()
@@ -69,6 +74,7 @@ class AgentInput:
         keeps_reasoning_ids = self._config.reasoning_item_id_policy != "omit"
         rejected = await rejected_in(self._run, self._model_name)
         messages = rejected.with_placeholders(self.messages)
+        # Replies can refer to items of the SDK that only the step records of their runs contain.
         stored = await stored_items(self._run._execution, self.messages)
         return input_items(messages, stored, reasoning_ids=keeps_reasoning_ids)
 
@@ -89,6 +95,7 @@ class AgentInput:
         return _last_handoff(whole_branch["messages"])
 
     def _agent_named(self, name: str | None, *, otherwise: Agent[Any]) -> Agent[Any]:
+        """Searches the root agent, and all agents that it reaches through handoffs."""
         for agent in team_of(self._root_agent, as_tools=False):
             if agent.name == name:
                 return agent

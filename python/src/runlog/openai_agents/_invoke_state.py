@@ -90,7 +90,7 @@ class Invocation:
     def id_of_step(self, call_id: str) -> str:
         """Returns the id of a tool call for its step's name.
 
-        It is shortened for events, which inner agents do not have.
+        A top-level agent uses the id of the call's events, in which a long id is hashed. Inner agents have no events.
         """
         return logged_id(call_id) if self.is_top_level else call_id
 
@@ -108,8 +108,12 @@ class Invocation:
     ) -> Any:
         """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
 
-        `label` names that code in errors. The caller can have an event loop of its own: a tool in a thread may run an
-        agent.
+        - `label` names that code in errors.
+        - Without `repeat`, the code does not run again if a host dies in it.
+        - `call_id` is the tool call that gets the step's result.
+        - `recall` gets the step's record if an earlier host has stored it.
+
+        The caller can have an event loop of its own: a tool in a thread may run an agent.
         """
         execution, loop = self.execution, asyncio.get_running_loop()
         tracker = change_tracker_of(execution, context)
@@ -119,7 +123,7 @@ class Invocation:
             token = current_caller.set(running)  # inner agents that `work` starts find their caller here
             cancelled = False
             try:
-                # The tracker adds what the code changes in `context` to the step's record.
+                # The tracker adds what the code changes in `context` to the step's record. `_work` is the Attempt.
                 with tracker.watching(step._work, label):
                     return await in_loop(loop, work(step._work))
             except asyncio.CancelledError:
@@ -146,5 +150,8 @@ class Invocation:
 
 
 def for_the_sdk(failure: StepFailed) -> Exception:
-    """Returns the exception that a step's function has raised. The SDK and the code around it decide by its class."""
+    """Returns the exception that a step's function has raised. The SDK and the code around it decide by its class.
+
+    A failure with a `code`, such as `step_timeout`, comes from runlog itself, and is returned as it is.
+    """
     return failure.__cause__ if isinstance(failure.__cause__, Exception) and not failure.code else failure

@@ -1,4 +1,4 @@
-"""Makes inner agents durable: those that run inside a tool, a handoff or a guardrail, which is their "caller".
+"""Makes nested agents durable. Such an *inner agent* runs inside a tool, a handoff or a guardrail, its *caller*.
 
 `as_tool` and the user's tools call `Runner` themselves, so `invoke` never sees these agents. This module therefore
 replaces the SDK's default runner with a wrapper. Inside a caller, the wrapper runs a durable copy of the agent, whose
@@ -37,7 +37,7 @@ _CALLS_WITHOUT_STEPS = ("computer_call", "shell_call", "local_shell_call", "appl
 
 
 def watch_runner() -> None:
-    """Makes the agents durable that tools run. All other calls of `Runner` stay as they are."""
+    """Installs the wrapper as the SDK's default runner, once. It changes only the calls of `Runner` inside a caller."""
     if not isinstance(runner := sdk_runs.get_default_agent_runner(), _Runner):
         sdk_runs.set_default_agent_runner(_Runner(runner))
 
@@ -66,13 +66,14 @@ class _Runner(AgentRunner):
 def _first_of(agent: Agent[Any], input: Any) -> Agent[Any]:
     """Returns the user's agent with which a run began.
 
-    For a RunState, that is the state's own first agent, to which its approvals belong. `agent` can be a library's
-    clone.
+    If the input is a RunState, that is the state's own first agent, to which its approvals belong. `agent` may be a
+    different object then, because a library can have cloned it.
     """
     return original_of((first_agent(input) if isinstance(input, RunState) else None) or agent)
 
 
 def _with_the_users_agents(first: Agent[Any], result: RunResult) -> RunResult:
+    """Makes a result name the user's agents, instead of their durable copies."""
     set_first_agent(result, first)
     set_last_agent(result, original_of(result.last_agent))
     return result
@@ -102,7 +103,7 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
         options["run_config"] = copies.config()
         if options.get("session") is not None:
             options["session"] = DurableSession(invocation, options["session"])
-        if isinstance(input, RunState):
+        if isinstance(input, RunState):  # the agent resumes after approvals, so its state must use the copies, too
             copies.adopt(input)
         yield copies.agent(agent)
 
@@ -125,6 +126,7 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
         input = [[item.name, item.call_id, item.arguments] for item in input.get_interruptions()]
     content = input.encode(errors="surrogatepass") if isinstance(input, str) else to_json(input, fallback=repr)
     numbered = execution.scopes.next_name(f"{_PREFIX}{escape(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}")
+    # Drop the prefix of the scope, and keep the number: "tool#1/%agent:NAME:HASH#2" gives "%agent:NAME:HASH:2:".
     return numbered.rpartition("/")[2].replace("#", ":") + ":"
 
 

@@ -35,7 +35,7 @@ Outcome = JsonObject
 - `paused`: the RunState of the tool's agent, if that agent waits for an approval.
 - `customData`: what the `custom_data_extractor` of an MCP server has returned.
 - `skipsSchema`: the tool has failed, so its output need not match its output schema.
-- `metadata`: the metadata for the result event of an output that is held back.
+- `metadata`: the metadata for the result event, if that is published only after a guardrail has accepted the output.
 """
 
 INNER_USAGE = "innerUsage"
@@ -68,6 +68,7 @@ class ToolCallState:
 
     def __init__(self, tool: FunctionTool, context: ToolContext[Any]) -> None:
         self._tool, self._context = tool, context
+        # The SDK's key for the part of its registry that has the results of this run's agents. It is no scope of steps.
         self._scope = tool_state.get_agent_tool_state_scope(context)
 
     def count_usage(self) -> UsageCounter:
@@ -78,7 +79,10 @@ class ToolCallState:
         return counter
 
     def capture(self, attempt: Attempt, output: Any, json_output: Any, usage: list[JsonObject]) -> JsonObject:
-        """Returns the outcome's fields other than `output`. It also sets the metadata of the result event."""
+        """Returns the outcome's fields other than `output`. It also sets the metadata of the result event.
+
+        `output` is what the tool has returned, and `json_output` is the form of it that the record stores.
+        """
         details: JsonObject = {"usage": usage} if usage else {}
         if output_schema_of(self._tool) and _has_failed(attempt):
             details["skipsSchema"] = True

@@ -1,6 +1,9 @@
 """Makes the ids of tool calls unique. Some providers omit an id, or use it again.
 
 The log and the names of steps need unique ids within a reply. The SDK needs them within a prompt.
+
+An id can change on its way. The log has a hash instead of a long id (`logged_id`), and the transcript adds a suffix to
+an id that was used before (`without_suffix` removes it).
 """
 
 from collections import Counter
@@ -44,6 +47,7 @@ def ensure_call_ids(items: list[JsonObject], step_key: str, taken: set[str]) -> 
 
 def open_ids_of_earlier_runs(execution: Execution) -> set[str]:
     """Returns the ids of the tool calls of earlier runs that still have no result."""
+    # The keys of `has_result_by_call_id` are the calls for which this run has a start or a result.
     still_open = [
         id
         for id in open_call_ids(execution.branch["messages"])
@@ -55,9 +59,9 @@ def open_ids_of_earlier_runs(execution: Execution) -> set[str]:
 def with_numbered_calls(items: list[Any]) -> list[Any]:
     """Returns a prompt in which repeated tool call ids are numbered: `a`, `a--2`, `a--3`.
 
-    Some providers reuse an id, and the SDK would keep only the last result with it. The transcript adds its own suffix
-    to such an id, but the SDK's items of the current run lack that suffix. Numbering both in the same way makes each
-    prompt begin with the one before.
+    Some providers reuse an id, and the SDK would keep only the last result with it. In a prompt, the items from the
+    transcript have its suffixes, but the SDK's items of the current run have none. So this removes the suffixes, and
+    numbers all calls anew. A call then has the same id in each prompt, and each prompt begins with the one before.
     """
     uses: Counter[str] = Counter()
     newest: dict[str, str] = {}  # the numbered id of the newest call with each id
