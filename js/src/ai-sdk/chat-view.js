@@ -13,7 +13,7 @@ export class ChatView {
   #onQueue;
   #onOlder;
   /**
-   * The last value that was passed to `onOlder`.
+   * The last value that was passed to `onOlder`: whether the thread has older messages that the chat has not loaded.
    * @type {boolean | undefined}
    */
   #hadOlder;
@@ -59,7 +59,7 @@ export class ChatView {
 
   /**
    * Sets the messages of the chat. What the frontend has done with `setMessages` stays.
-   * @param {(shown: any[]) => any[]} change
+   * @param {(shown: any[]) => any[]} change gets the chat's current messages, and returns those of the log
    */
   show(change) {
     const withEdits = (/** @type {any[]} */ shown) => {
@@ -95,7 +95,8 @@ export class ChatView {
   }
 
   /**
-   * Makes the chat stream a reply, or fail with an error. `resumeStream` calls the transport, which reads `joining`.
+   * Makes the chat stream a reply, or fail with an error. `resumeStream` cannot pass the reply to the transport, so
+   * `joining` carries it. The transport reads that field before `resumeStream` returns.
    * @param {Reply | Error} reply
    */
   join(reply) {

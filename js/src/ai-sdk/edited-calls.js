@@ -90,7 +90,9 @@ export class EditedCalls {
 }
 
 /**
- * Reports whether an approver has changed a call. A form can send the arguments as it has shown them.
+ * Reports whether an approver has changed a call. A form can send `editedArgs` that equal what it has shown, and that
+ * is no edit. It may have shown the input after the tool's schema has transformed it (`input`), or before
+ * (`inputSchemaInput`).
  * @param {ApprovedCall} call
  */
 function isEdited(call) {
@@ -128,7 +130,8 @@ async function validated(schema, value) {
 function editEvents({ id, name, editedArgs }, toolCallId, input, { messages }) {
   const logged = callIn(messages, id);
   const caller = messages.find(({ toolCalls }) => toolCalls?.includes(logged));
-  // `edited`, in `metadata["ai-sdk"]`, tells readers that this call replaces the input of the earlier one.
+  // `markOf` reads `metadata["ai-sdk"]`, and `marked` builds it. There, `edited` tells readers that this call replaces
+  // the input of the earlier one.
   const metadata = { ...logged?.metadata, ...marked({ ...markOf(logged), edited: true }) };
   const args = jsonOf(input) ?? editedArgs;
   return callEvents({ parentMessageId: caller?.id, toolCallId, toolCallName: name, args, metadata });

@@ -15,6 +15,7 @@ export function* earlierChunks(parts) {
         { type: `${type}-delta`, id, delta: text },
         { type: `${type}-end`, id, providerMetadata, citations },
       ];
+    // Parts such as files, sources and data have the same form as their chunks.
     else if (part.toolCallId === undefined) yield part;
     else yield* earlierCall(part);
   }
@@ -42,7 +43,8 @@ function* earlierCall({
     dynamic: type === "dynamic-tool" || undefined,
     providerMetadata: callProviderMetadata,
   };
-  // For a call with a result, `tool-input-available` would make the frontend run its tool again.
+  // First the input. For a call with a result, `tool-input-available` would make the frontend run its tool again. So
+  // the input of a failed call comes in `tool-input-error`, and that of another finished call comes as one delta.
   if (state === "output-error") {
     yield { ...start, type: "tool-input-start" };
     yield { ...start, type: "tool-input-error", input, errorText, providerMetadata: undefined };

@@ -5,6 +5,9 @@
 //   approval-requested    no result, and a pending interrupt
 //   approval-responded    no result, and an interrupt that is no longer pending
 //   output-available, output-error or output-denied, as the result says
+//
+// The *mark* of a call, an interrupt or a result is its `metadata["ai-sdk"]`, which `markOf` reads. It has the SDK's
+// details for which AG-UI has no fields.
 import { findCall } from "../conversation/call-ids.js";
 import { tryParseJson } from "../json.js";
 import { markOf } from "./event-metadata.js";
@@ -115,8 +118,11 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
 }
 
 /**
- * Closes a call for which no result can come any more: it is denied or has failed. Other parts stay as they are. So
- * does a call that the provider executes, unless it was denied, because its result can come in a later model call.
+ * Gives a final state to the part of a call for which no result can come any more. That state is `output-denied` if
+ * the call has asked for an approval and has not got it, and otherwise `output-error`.
+ *
+ * These parts stay as they are: one that is no call, one that has a result, and a call that the provider executes and
+ * nobody has denied. The result of that call can still come in a later model call.
  * @param {any} part
  */
 export function closed(part) {

@@ -3,6 +3,12 @@
 // does no I/O. This module reads what the plan needs.
 //
 // A `Version` is a branch of the thread, together with its messages in the format of the list (`logged`).
+//
+// Frontends differ, and `Rules` says how:
+// - `removesTurns`: a list can lack the last turns of the thread. They are removed "always", "never", or "ifShown",
+//   which means only if this frontend has received them.
+// - `resultsForCalls`: the frontend may send results for all "open" tool calls, or only for the "pending" ones, which
+//   the agent has left to it.
 import { findBranch } from "../cluster/branch-search.js";
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { readBranch } from "../cluster/history.js";
@@ -29,8 +35,7 @@ import { fallback } from "../errors.js";
  * Reads what `planOf` needs to know about the thread, and returns the plan of a list. For a new message at the end of
  * the newest branch, it reads nothing more.
  *
- * `list.sending` has the messages at the end of the list, which the user is sending now. `rules` has the differences
- * between kinds of frontends.
+ * `list.sending` has the messages at the end of the list, which the user is sending now.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -50,14 +55,13 @@ export async function readPlan(nodes, list, rules, inputs) {
   /** @type {ThreadState<V>} */
   const state = { thread, newest, ...versions };
   state.edited = await edit?.(state.followed ?? newest);
-  // An empty thread imports the earlier messages of the list (`oldChat`). But if the thread is empty because it was
-  // deleted, an import would bring the deleted chat back.
+  // An empty thread imports the earlier messages of the list, if the list offers them with `oldChat`. But if the
+  // thread is empty because it was deleted, an import would bring the deleted chat back.
   state.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
   const plan = planOf(list, state, rules);
 
-  // The list can also have results of tool calls. With the rule "open", a frontend may send a result for any open call.
-  // Otherwise it may do so only for the calls that the agent has left to it. The tool history of the branch shows which
-  // calls those are, so read it and plan again.
+  // The list can also have results of tool calls. With the rule "pending", the plan must know which calls the agent
+  // has left to the frontend. The tool history of the branch shows that, so read it and plan again.
   const { runIds, interrupts } = plan.parent.branch;
   if (rules.resultsForCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
   // To match interrupts with calls, the plan needs the run of each call. The brief form of the history lacks it.
@@ -76,6 +80,9 @@ export async function readPlan(nodes, list, rules, inputs) {
  * For example, a tab has loaded the turns 1, 2a and 3a. Another tab edits turn 2, so `newest` is 1, 2b. The first tab
  * then posts 1, 2a and a new message. With the rule "ifShown", `shown` is 1, 2a, 3a. It has the end of the list, 2a, so
  * no search is needed, and `followed` is absent. With "always", `followed` is that branch, and `shown` is absent.
+ *
+ * `list.shownRunId` is the last run that the frontend has received. `list.endIn(messages)` returns the position of the
+ * list's end in some messages, or undefined if they lack it.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -117,8 +124,9 @@ async function readVersions(nodes, { sending, shownRunId, endIn }, { removesTurn
 }
 
 /**
- * Returns the branch of the last run that a frontend has got. A queued or skipped run has no branch. If such a run was
- * an edit, this returns the newest branch, so that the next message repeats the edit.
+ * Returns the branch of the last run that a frontend has got. A run has no branch while it is queued, or if it was
+ * skipped, which means that it has left the queue without starting. If such a run was an edit, this returns the newest
+ * branch, so that the next message repeats the edit.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} newest
@@ -129,8 +137,7 @@ async function readShownBranch(nodes, thread, newest, runId) {
   const { threadId, skipped, wait, parentRunId } =
     thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
   if (threadId !== thread.threadId) return undefined;
-  // A skipped run has left the queue without starting, and a run that waits for "thread" is still in it. Such a run
-  // names its parent if it is an edit.
+  // A run that waits for "thread" is still queued. A queued or skipped run names its parent if it is an edit.
   if (skipped || wait?.for === "thread") return parentRunId ? newest : undefined;
   return readBranch(nodes, thread, { runId });
 }

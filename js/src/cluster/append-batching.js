@@ -101,8 +101,10 @@ export class AppendBatcher {
     const post = (/** @type {import("./nodes.js").Init} */ request) =>
       this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
     const headers = headersOf(head);
+    // If a proxy rejects the append, `lookUp` finds out whether the log has it anyway.
     const result = await post({ body: events, headers, isUnknown, lookUp: lookUpAppend(post, headers, init.onFence) });
-    // A new stream must not be much slower than this. See append-stream.js.
+    // A new stream must not be much slower than this (see append-stream.js). While there is a stream, keep the shortest
+    // time. Without one, keep the latest.
     this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
     return result;
   }
@@ -117,6 +119,7 @@ export class AppendBatcher {
    * @returns {Promise<Appended | undefined>}
    */
   #sendShared(head, events, signal, stream) {
+    // The fields of the append's JSON line, without the braces. `events` is JSON already.
     const fields = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
     return new Promise((settle) => {
       settleAtAbort(signal, settle);

@@ -61,8 +61,9 @@ export async function findBranch(nodes, thread, newest, test) {
  * Returns the branch point of a run that keeps only the first messages of a branch. A branch point is the end of a run,
  * so it can lack some of these messages. They are returned, too, and the input of the new run must repeat them.
  *
- * If `branch` is only a page, this reads the older turns only if the new branch must copy some, such as those of an
- * imported chat.
+ * `branch` can be a *page*, which has only the newest turns. Its `nextCursor` then says where these begin, and
+ * `messagesOmitted` counts the messages before them. This reads those older messages only if the new branch must copy
+ * some, such as those of an imported chat.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
@@ -71,8 +72,7 @@ export async function findBranch(nodes, thread, newest, test) {
 export async function branchPointFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
   const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
-  // `branch` is a page if it has a `nextCursor`, and `messagesOmitted` then counts the messages before it. The page is
-  // enough if the run that was found has all of those.
+  // The page is enough if the run that was found has all the messages before the page.
   if (!nextCursor || found.older === messagesOmitted) return found;
   const { messages } = await readBranch(nodes, thread, { runId: runIds.at(-1) });
   return lastRunWithin(nodes, thread, branch, [...messages.slice(0, messagesOmitted), ...kept]);
@@ -80,21 +80,24 @@ export async function branchPointFor(nodes, thread, branch, kept) {
 
 /**
  * Returns the branch point after the newest run whose messages are all among `kept`, and the kept messages that are
- * `missing` there. It is a binary search over the runs. It begins at the last run but one, which is the usual result.
+ * `missing` there. Without such a run, the branch point is a new, empty branch.
+ *
+ * It is a binary search over the runs. The last run is no candidate, because the new branch leaves out the end of the
+ * old one. The search begins at the run before it, which is the usual result.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
  * @param {any[]} kept
- * @param {string} [from] the cursor at which the messages begin. In the result, `older` counts the run's messages
- *   before it
+ * @param {string} [from] for a page, the cursor at which it begins. Only the messages from there on are compared. In
+ *   the result, `older` is the number of messages that the found run's branch has before that cursor
  */
 async function lastRunWithin(nodes, thread, branch, kept, from) {
   const { runIds, messages: all } = branch;
-  // After a purge, a branch can begin with results whose calls are gone. A copy without them would lose the run's
-  // summary.
+  // A purge deletes old runs, so a branch can begin with tool results whose calls are gone. They count as kept, even if
+  // `kept` lacks them. Otherwise no run would fit, and the new branch would be a copy, which loses the run's summary.
   const beforeKept = all.slice(0, Math.max(0, all.indexOf(kept[0])));
   const orphans = beforeKept.filter(({ role }) => role === "tool");
-  const texts = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
+  const keptAsJson = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
   /** @type {{ point: BranchPoint, missing: any[], older?: number }} */
   let found = { point: { newBranch: true }, missing: kept };
   let low = 0;
@@ -104,13 +107,12 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
       runId: runIds[i],
       page: from ? { turns: 1, from } : undefined,
     });
-    // If the run has only kept messages, it is a candidate, and a newer run may be a better one. Otherwise look at
-    // older runs.
     // With `from`, the node returns the run's messages from that cursor on. If the run's branch reaches the cursor,
     // `nextCursor` equals it. Without `from`, both are undefined.
     if (nextCursor !== from) {
       low = i + 1; // the run has ended before that cursor
-    } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {
+    } else if (messages.every((message) => keptAsJson.has(JSON.stringify(message)))) {
+      // The run has only kept messages, so it is a candidate. A newer run may be a better one.
       const ids = new Set(messages.map(({ id }) => id));
       found = {
         point: { parentRunId: runIds[i] },

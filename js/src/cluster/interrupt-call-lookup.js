@@ -10,9 +10,10 @@ import { runPath } from "./api-paths.js";
 /**
  * Returns the decision with which a run has resolved an interrupt about a tool call, if there is one.
  *
- * It uses two sources, because each can be incomplete. The interrupt's `byRunId` does not name a retry that repeats a
- * decision, and is gone if another run has used the interrupt's id again. The run's `resume` is empty if a program has
- * not passed its input.
+ * It uses two sources, because each can be incomplete:
+ * - The interrupt has the decision, and `byRunId` names the run that has brought it. But that field does not name a
+ *   retry that repeats the decision, and is gone if another run has used the interrupt's id again.
+ * - The run's `resume` lists its decisions. But it is empty if a program has not passed the run's input.
  * @param {InterruptEntry} entry
  * @param {{ runId: string, resume: Json[] }} run
  * @returns {{ payload?: any } | undefined}

@@ -40,6 +40,7 @@ export function resultsFor(logged, posted) {
  */
 function findResult(callId, logged, posted) {
   const userMessage = logged.findLast(isUser);
+  // The list has user messages, but not the one that led to the call. So it cannot have the call's result.
   const isTurnOfOtherTab = userMessage && !hasMessage(posted, userMessage.id) && posted.some(isUser);
   if (isTurnOfOtherTab) return undefined;
   const results = untilIdIsReused(callId, messagesAfter(userMessage, posted)).filter(
@@ -48,6 +49,7 @@ function findResult(callId, logged, posted) {
   const hasUniqueId = callId !== asSent(callId);
   const exactMatch = results.find(({ toolCallId }) => hasUniqueId && toolCallId === callId);
   const loggedReply = logged.slice(logged.findLastIndex(isUser) + 1);
+  // The position among the reply's calls with this id selects the result: the first for `c1`, the second for `c1--2`.
   return exactMatch ?? results[callIdsLike(callId, loggedReply).indexOf(callId)];
 }
 
@@ -61,7 +63,7 @@ const messagesAfter = (userMessage, messages) =>
 
 /**
  * Returns the messages that can have the result of a call. A result can be posted after later turns. But once a later
- * turn uses the id again, further results belong to that newer call:
+ * turn uses the id again, further results belong to that newer call. Here, only the messages before the bar remain:
  *
  *     call c1, user message, result c1 | call c1, result c1
  * @param {string} callId

@@ -1,9 +1,13 @@
 // After a takeover, an agent that returns events sends them all again, and alignment.js compares this replay with the
 // log. For that, it reads ahead in the log. This file holds the stored events that were read and not matched yet.
 //
-// They wait by kind, because each kind has its own rule: deltas are matched by their characters (unmatched-texts.js),
-// and CUSTOM and RAW events are optional (unmatched-notices.js). All other events are *strict*: the replay must send
-// them in the same order. A strict event that begins or ends a text also waits in the queue of that text.
+// They wait by kind, because each kind has its own rule:
+// - A *delta* is a piece of a text. Deltas are matched by their characters (unmatched-texts.js).
+// - A *notice* is a CUSTOM or RAW event. The replay may leave it out (unmatched-notices.js).
+// - All other events are *strict*: the replay must send them in the same order.
+//
+// An event that begins or ends a text is a *bound* of that text: no delta may move past it. So it also waits in the
+// queue of that text. In the names below, `stored` is an event of the log, and `sent` is one of the replay.
 import { differenceOf, divergedError, hintOf, noticeOf } from "./event-comparison.js";
 import { UnmatchedNotices } from "./unmatched-notices.js";
 import { UnmatchedTexts } from "./unmatched-texts.js";
@@ -17,7 +21,7 @@ export class UnmatchedEvents {
   /** @type {ParsedEvent[]} */
   #strict = [];
   #strictSize = 0;
-  /** The number of strict events that were ever added. */
+  /** Strict events are numbered, in their `sequence`. This is the last number. It gives a notice its position. */
   #lastSequence = 0;
 
   get hasStrict() {
@@ -70,6 +74,7 @@ export class UnmatchedEvents {
    */
   matchStrict(sent, ids) {
     const [stored] = this.#strict;
+    // For most types, only some fields count. For a *_CHUNK event that belongs to no text (`hasNoStream`), all do.
     const difference = differenceOf(stored.event, sent.event, ids, stored.hasNoStream || sent.hasNoStream);
     if (difference) throw divergedError(stored, sent, difference.field, hintOf(difference, stored.event.type));
     this.texts.checkNoTextBefore(stored, sent);
@@ -96,7 +101,8 @@ export class UnmatchedEvents {
   }
 
   /**
-   * A chunk that continues one stream is a bound of the streams that it closes. This skips a stream that the replay has
+   * *_CHUNK events have no END. The chunks of one text form a *stream*, and a chunk of another text can close that
+   * stream. The closing chunk is then a bound of the closed text. This adds no bound for a stream that the replay has
    * closed already, because the replay would never reach that bound.
    * @param {ParsedEvent} stored
    * @param {ChunkStreams} sentStreams

@@ -2,7 +2,9 @@
 // log. The replay may divide a text differently ("Hel", "lo" matches "Hello"), and may interleave texts differently.
 // So this file keeps a queue for each stored text, and matches the deltas of the replay with it by characters.
 //
-// A queue also has the *bounds* of its text: events that no delta may move past, such as the END of the message.
+// A queue also has the *bounds* of its text: events that no delta may move past, such as the END of the message. A
+// *barrier*, such as RUN_FINISHED, is a bound of all texts. `stored` is an event of the log, and `sent` one of the
+// replay.
 import { divergedError } from "./event-comparison.js";
 /** @import { ParsedEvent } from "./parsed-event.js" */
 
@@ -109,7 +111,8 @@ export class UnmatchedTexts {
   }
 
   /**
-   * Ends the streams of *_CHUNK events that an event of the replay closes. It throws if the log has more text in one.
+   * *_CHUNK events have no END: a later event closes their stream, and `sent.closes` has the keys of those texts. This
+   * ends them. It throws if the log has more text in one.
    * @param {ParsedEvent} sent
    */
   closeStreams(sent) {
@@ -117,6 +120,7 @@ export class UnmatchedTexts {
       const first = this.#queues.get(key)?.[0];
       if (!first) continue;
       if (first.text !== undefined) throw divergedError(first.stored, sent, "delta");
+      // A bound that is a delta of another text is removed here. A strict bound stays until `removeThrough` gets it.
       const isClosedByStoredChunk = first.stored.kind === "delta";
       if (isClosedByStoredChunk) this.#shift(key);
     }

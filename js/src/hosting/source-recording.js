@@ -3,6 +3,9 @@
 //
 // A source has no step records. After a takeover, the agent either repeats all its events, which are then compared with
 // the log (`onTakeover: "replay"`), or sends only the new ones (`"continue"`).
+//
+// `heldRun.served` is true for a run of `serve`. If this host releases such a run, the cluster assigns it to a host
+// again. `heldRun.tail` is the number of events in the log, so above 1 the log has more than RUN_STARTED.
 import { hasCode } from "../errors.js";
 import { asOneRun, iterate } from "../event-sources/source-iteration.js";
 import { afterEarlierHosts } from "../event-sources/takeover-continuation.js";
@@ -21,7 +24,7 @@ import { leaveRun } from "./run-release.js";
  * @property {Tenant} tenant
  * @property {Record<string, unknown>} [input] for RUN_STARTED
  * @property {"replay" | "continue"} [onTakeover]
- * @property {number} [maxCutOffs] how often a replay may be cut off before the run fails
+ * @property {number} [maxCutOffs] on a serverless host: the most takeovers before a run with "replay" fails
  */
 
 /** How many events of a source may wait while an append is in progress. */
@@ -73,6 +76,8 @@ export async function recordSource(nodes, heldRun, source, options) {
 function failWithSourceError(heldRun, error, hasEvents) {
   if (!heldRun.served || hasEvents) return failRun(heldRun, error);
   if (hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
+  // The agent has thrown before its first event. As for an agent with steps, `errorEvent` hides the exception's text
+  // from readers.
   return failRun(heldRun, error, errorEvent(error));
 }
 
@@ -121,7 +126,9 @@ class SourceReader {
       }
     } catch (error) {
       this.failure = { error };
-      // If an earlier host has begun a reply, the run stays open for a host that can repeat it.
+      // The source has thrown before its first event, but an earlier host has begun a reply. The run should stay open
+      // for a host that can repeat that reply. So start a replay. This host's RUN_ERROR then differs from the log,
+      // and is not appended.
       const heldRun = this.#heldRun;
       if (!this.hasEvents && this.#replays && !heldRun.served && heldRun.tail > 1) heldRun.replay();
     }
@@ -136,7 +143,10 @@ class SourceReader {
     return this.#options.onTakeover === "replay";
   }
 
-  /** Each serverless invocation starts the agent again, so an agent that needs longer would never finish. */
+  /**
+   * A serverless invocation *cuts off* the agent when its time is over, and the next one replays from the start. An
+   * agent that needs longer than one invocation would never finish, so this throws after too many takeovers.
+   */
   #checkCutOffs() {
     const takeovers = this.#heldRun.leases - 1;
     if (this.#replays && takeovers > this.#options.maxCutOffs) {
@@ -157,7 +167,8 @@ class SourceReader {
     const events = asOneRun(iterator, heldRun, { tenant, input, begun: continues });
     const followsEarlierEvents = continues && heldRun.tail > 1;
     if (!followsEarlierEvents) return events;
-    return afterEarlierHosts(events, this.#nodes, heldRun, tenant.received({ runId: heldRun.runId }).runId);
+    const runIdWithoutTenant = tenant.received({ runId: heldRun.runId }).runId;
+    return afterEarlierHosts(events, this.#nodes, heldRun, runIdWithoutTenant);
   }
 
   /** @param {any} event */

@@ -22,7 +22,7 @@ export class ConcurrencySlots {
   }
 
   /**
-   * Reserves free slots for the runs that a claim may bring.
+   * Reserves free slots before a claim, which is the host's request for ready runs. Each run that it gets needs one.
    * @param {number} count
    */
   reserve(count) {

@@ -52,9 +52,9 @@ export class ChunkJoiner {
   }
 
   /**
-   * Reports whether the whole reply has arrived. Usually each choice then has a `finish_reason`, but some servers send
-   * only `[DONE]`. A gateway can also add `[DONE]` to half a reply. So it counts only if all tool arguments are valid
-   * JSON, and the requested usage has come.
+   * Reports whether the whole reply has arrived. Usually each choice then has a `finish_reason`, but some servers end
+   * the stream only with `[DONE]` (`isDone`). A gateway can also add `[DONE]` to half a reply. So it counts only if all
+   * tool arguments are valid JSON, and the requested usage has come.
    * @type {import("./api-format.js").Joiner["isComplete"]}
    */
   isComplete(request, isDone) {
@@ -84,7 +84,8 @@ const hasTruncatedArguments = ({ calls }) =>
 const isFinished = ({ fields, delta }) => fields.finish_reason || delta.audio?.expires_at;
 
 /**
- * Returns the output of a message, for the run's live events. Each server has its own field for reasoning.
+ * Returns the output of a message as pieces, from which live-events.js makes the run's live events. Each server has its
+ * own field for reasoning.
  * @param {Json | undefined} message or a delta
  * @returns {Piece[]}
  */
@@ -164,6 +165,7 @@ export const deltaPatterns = {
   //   .delta.tool_calls.function.arguments or .custom.input    the arguments of a tool call
   concatenatedFields:
     /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
+  // These can differ in each chunk without preventing a merge. The merged chunk has their last values.
   latestValueFields: /^\.(obfuscation|p|created|usage)$/,
   indexFields: /^\.choices(\.delta\.tool_calls)?\.index$/,
   // All of a choice, except finish reasons and the results of content filters.

@@ -16,7 +16,10 @@ import { callEvents } from "../events.js";
 
 /** Writes one reply of a model into the conversation. */
 export class LiveEvents {
-  /** The attempt of the model call's step, through which all events are written. */
+  /**
+   * The attempt of the model call's step, through which all events are written. `say` streams text to readers at once,
+   * `endWith` sets the metadata of a message's END event, and `emit` adds events that are stored with the record.
+   */
   #attempt;
   #messageCount = 0;
   /** @type {CurrentMessage | undefined} */
@@ -41,8 +44,8 @@ export class LiveEvents {
   }
 
   /**
-   * Writes the next piece of the reply. Anthropic's signatures and redacted thinking are stored too, because later
-   * prompts must send them back.
+   * Writes the next piece of the reply: some text or reasoning, or the position of a built-in tool call (kind TOOL).
+   * Anthropic's signatures and redacted thinking are stored too, because later prompts must send them back.
    * @param {Piece} piece
    */
   stream({ kind, block, text, signature, redacted }) {

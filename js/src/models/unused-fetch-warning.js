@@ -16,7 +16,8 @@ export const fetchUseOf = perObject((/** @type {Steps} */ steps) => {
   // `lastChecks` is missing if the run is from an older copy of this package.
   steps.lastChecks?.push((pauses) => {
     if (use.hasRequest || pauses) return; // a run that only pauses can still call a model later
-    // An earlier host can have made all the model calls, inside steps that this host has skipped.
+    // An earlier host can have made all the model calls, inside steps that this host has skipped. A record has the name
+    // of its step in `begin` if it is the start, and in `step` if it is the outcome.
     if (steps.past.records.some(({ begin, step }) => modelStep.test(step ?? begin ?? ""))) return;
     const cause =
       "If the run has called a model, its library has ignored that fetch, so the reply is neither stored nor in the chat";

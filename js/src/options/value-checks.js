@@ -60,12 +60,12 @@ export function retentionOf(value) {
   return value;
 }
 
-/** The cluster rejects a smaller time, because it is probably a duration or in seconds. This one is in 1985. */
+/** A moment in 1985. The cluster rejects a smaller time, which is probably a duration, or counts seconds. */
 const earliestMs = 5e11;
 
 /**
- * Returns the milliseconds since 1970. A Date cannot be such a mistake, so one from long ago becomes 0, which the
- * cluster accepts.
+ * Returns the milliseconds since 1970. A Date is certainly meant as a time, even one before `earliestMs`. Such a Date
+ * becomes 0, which the cluster accepts.
  * @param {Date} date
  */
 export const timeOfDate = (date) => (date.getTime() < earliestMs ? 0 : date.getTime());
@@ -75,6 +75,7 @@ export function limitOf(limit) {
   if (limit === undefined) return undefined;
   if (typeof limit !== "object") throw optionError("limit", "an object with key and max", limit);
   checkOptions("limit", limit);
+  // The key is required. `checkName` accepts undefined, but not null.
   checkName("limit.key", limit.key ?? null);
   checkCount("limit.max", limit.max);
   return { key: limit.key, max: limit.max };

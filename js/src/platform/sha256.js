@@ -96,6 +96,7 @@ export function sha256(bytes) {
  * @param {Uint8Array} bytes
  */
 function padded(bytes) {
+  // The padding needs at least 9 bytes: one for the set bit, and 8 for the length.
   const blocks = new Uint8Array(Math.ceil((bytes.length + 9) / blockBytes) * blockBytes);
   const view = new DataView(blocks.buffer);
   const bits = 8 * bytes.length;
@@ -121,7 +122,7 @@ function expand(schedule) {
 }
 
 /**
- * Adds one block to the state.
+ * Adds one block to the state. The names `a` to `h`, `t1` and `t2` are those of the standard.
  * @param {Int32Array} state
  * @param {Int32Array} schedule
  */
@@ -130,16 +131,16 @@ function compress(state, schedule) {
   for (let i = 0; i < schedule.length; i++) {
     const choice = (e & f) ^ (~e & g);
     const majority = (a & b) ^ (a & c) ^ (b & c);
-    const first = (h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + choice + roundConstants[i] + schedule[i]) | 0;
-    const second = ((rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + majority) | 0;
+    const t1 = (h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + choice + roundConstants[i] + schedule[i]) | 0;
+    const t2 = ((rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + majority) | 0;
     h = g;
     g = f;
     f = e;
-    e = (d + first) | 0;
+    e = (d + t1) | 0;
     d = c;
     c = b;
     b = a;
-    a = (first + second) | 0;
+    a = (t1 + t2) | 0;
   }
   [a, b, c, d, e, f, g, h].forEach((word, i) => {
     state[i] += word;

@@ -10,6 +10,9 @@ import { attachEvents } from "./step-record.js";
  * @property {boolean} [optional] the retry need not call this step
  */
 
+/** Marks the records of retried runs. No real lease has this epoch. */
+const retriedRunEpoch = -1;
+
 /**
  * Converts the records. It removes their token usage, which the failed runs have counted already.
  * @param {Retried[]} retried
@@ -23,14 +26,19 @@ export function retriedRecords(retried) {
       notes: event.notes?.filter((/** @type {import("./terminal-event.js").Note} */ { usage }) => !usage),
     };
     attachEvents(record, events ?? []);
-    return { record, epoch: -1, time: 0, optional };
+    return { record, epoch: retriedRunEpoch, time: 0, optional };
   });
 }
 
 /**
- * Removes a failure in an old format, which the node cannot recognise, so that the retry executes those steps again.
- * Older versions stored the failure of the AI SDK's loop as the result of a model step, with `gaveUp`. That failure
- * stays if the agent has caught it, and has finished another step.
+ * Older versions stored the failure of the AI SDK's loop as the *result* of a model step, with the field `gaveUp`. The
+ * node takes that for a success and sends it, so the retry would only fail again. This removes that outcome, and the
+ * failures directly before it. The start records among them become optional. For example:
+ *
+ *     before:  begin a, result a, begin model#1, error model#1, begin model#2, gaveUp model#2
+ *     after:   begin a, result a, begin model#1, begin model#2 (optional)
+ *
+ * The failure stays if the agent has caught it, and has finished another step.
  * @param {Retried[]} records
  */
 function withoutGiveUp(records) {
@@ -43,8 +51,8 @@ function withoutGiveUp(records) {
 
   // The failures begin with the first outcome after the last success.
   const lastSuccessAt = records.slice(0, gaveUpAt).findLastIndex(isSuccess);
-  const from = records.findIndex(({ event }, i) => i > lastSuccessAt && event.step !== undefined);
-  const failedSteps = records.slice(from, gaveUpAt + 1).flatMap(({ event }) => event.step ?? []);
+  const firstFailureAt = records.findIndex(({ event }, i) => i > lastSuccessAt && event.step !== undefined);
+  const failedSteps = records.slice(firstFailureAt, gaveUpAt + 1).flatMap(({ event }) => event.step ?? []);
 
   // If one of the failed steps begins again, the records from there on are those of an earlier retry.
   const earlierRetryAt = records.findIndex(({ event }, i) => i > gaveUpAt && failedSteps.includes(event.begin));
@@ -53,8 +61,8 @@ function withoutGiveUp(records) {
   if (wasCaught) return records;
 
   const withoutOutcomes = records
-    .slice(from, end)
+    .slice(firstFailureAt, end)
     .filter(({ event }) => event.step === undefined)
     .map((record) => ({ ...record, optional: true }));
-  return [...records.slice(0, from), ...withoutOutcomes, ...records.slice(end)];
+  return [...records.slice(0, firstFailureAt), ...withoutOutcomes, ...records.slice(end)];
 }

@@ -19,8 +19,8 @@ import { errorOf, stepFailureOf } from "./failures.js";
 /**
  * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} Call a tool call.
  *   If its approver has edited the arguments, `edit` has the events that show this. They are stored with the result
- * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has
- *   emitted
+ * @typedef {(value: any, events: any[]) => any} Recall a step can leave out of its stored value what its emitted events
+ *   contain anyway. On a later host, this function rebuilds the whole value from both
  * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">}
  *   Subject the step whose outcome is stored. A tool has a `call`. `exact` is passed to `encode` of value-codec.js
  */
@@ -35,11 +35,13 @@ import { errorOf, stepFailureOf } from "./failures.js";
 export async function storeValue(outbox, { name, call, recall, exact, notes, context }, attempt, value) {
   if (!call) {
     const { json, types } = encode(value, exact, `the result of the step ${name}`);
+    // `recall` needs the emitted events on a later host, so the record says how many of them precede it.
     const emitted = (recall && attempt.emitted) || undefined;
     const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
     await outbox.store(() => [...attempt.kept(), serializeEvent(stepRecord(record))]);
     return decode(record.value, types);
   }
+  // A tool's value is stored only in its TOOL_CALL_RESULT. The record just says whether that is "text" or "json".
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);
   const isText = typeof value === "string";
   await outbox.store(() => [

@@ -4,6 +4,8 @@
 // - The step is stored as interrupted, because it has timed out and must not be repeated.
 // - A `retry` record stores the time of the next attempt.
 // - The error is stored as the outcome of the step, and is thrown.
+//
+// Two scopes matter here: `task.scope` is the code that has called the step, and `inner` is the step's own function.
 import { timeoutCode } from "../events.js";
 import { errorOf } from "../records/failures.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry } from "../records/step-outcome.js";
@@ -22,7 +24,8 @@ import { delayOf, triesAgain } from "./retry.js";
 export async function endFailedAttempt(parts, state, error) {
   const { task, attempt, inner, timeout } = state;
   const { outbox } = parts;
-  // The scope around the step has stopped. The error is then no failure of the step, and is not stored.
+  // The error is no failure of the step, and is not stored, in two cases. The scope around the step was aborted. Or all
+  // steps of the run are halted, and the function has called inner steps, which may have been rejected for that reason.
   if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return cutOff(parts, state);
   // The timeout has also aborted the inner steps. Let them end before this step's record is stored.
   if (timeout?.failure) await inner.stepsEnded();
@@ -59,7 +62,8 @@ async function cutOff({ heldRun, outbox }, { task, attempt }) {
 async function scheduleRetry({ heldRun, outbox }, { task, attempt, inner, timeout, failures }, error) {
   const { clock } = heldRun;
   const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
-  timeout?.start(); // it also limits the steps that the attempt has left behind
+  // Inner steps of the failed attempt may still run. Start the timeout again, so that it limits the wait for them.
+  timeout?.start();
   // `retract` waits for the attempt's inner steps, and takes back their notes, such as metadata for RUN_FINISHED.
   await inner.retract().finally(() => timeout?.stop());
   await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });

@@ -30,8 +30,10 @@ export async function triesAgain({ attempts, when }, failures, error) {
 export function delayOf({ delayMs }, failures, error) {
   // The error can ask for a delay. If an inner step has failed, its error wraps the one that asks.
   const requestedMs = [error?.retryAfterMs, thrownIn(error)?.retryAfterMs].find((ms) => Number.isFinite(ms) && ms >= 0);
+  // Without a limit, the power could become Infinity, and a `delayMs` of 0 would then give NaN.
   const doublings = Math.min(failures - 1, 64);
   const jitter = 1 + Math.random() / 4;
   const backoffMs = delayMs * 2 ** doublings * jitter;
-  return requestedMs ?? Math.min(backoffMs, Math.max(longestMs, delayMs));
+  const maxMs = Math.max(longestMs, delayMs); // a first delay above the limit is not shortened
+  return requestedMs ?? Math.min(backoffMs, maxMs);
 }

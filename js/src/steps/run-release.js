@@ -1,5 +1,6 @@
-// A host can give up a run before the agent has ended: after a cancel, during a drain, because the run only waits, or
-// because its code does not fit the run's step records. This file has what the host writes to the log then.
+// A host can give up a run before the agent has ended: after a cancel, during a drain (its graceful shutdown), because
+// the run only waits, or because its code does not fit the run's step records. This file has what the host writes to
+// the log then.
 import { jobsLevel } from "../cluster/levels.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
@@ -13,6 +14,7 @@ import { reportedUsage } from "../records/terminal-event.js";
  * @param {Parts} parts
  */
 export function eventsBeforeRelease(parts) {
+  // The outbox defers the start records of some steps to a later append. This is the last one that can take them.
   const startRecords = parts.outbox.takeUnsent();
   const events = [...unrecordedUsage(parts.functions), ...stopEvents(parts)];
   return [...startRecords, ...events.map(serializeEvent)];
@@ -37,7 +39,8 @@ function stopEvents({ heldRun, journal, functions }) {
   // not for an approved call from the interrupted run.
   if (hasCode(reason, "cancelled"))
     return [...functions.toolCallIds].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
-  // This record keeps the next lease from counting as a takeover.
+  // This record keeps the next lease from counting as a takeover. An old cluster without step records would show it to
+  // readers, so it gets none. `cutOff` says that a serverless invocation has run out of time.
   if (hasCode(reason, "released") && journal.clusterHasRecords)
     return [stepRecord({ released: true, cutOff: heldRun.isCutOff || undefined })];
   return [];
@@ -51,6 +54,7 @@ export async function giveBackIfDiverged({ heldRun, halt, level }) {
   const { reason } = halt.signal;
   // Only a run from a claim (`served`) is assigned to another host afterwards. That host may have code that fits.
   if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
+  // Giving a run back needs a cluster with at least this level, which is the version of its rules.
   if (!(await level.has(jobsLevel, heldRun.signal, Infinity))) return false;
   // This record keeps the next lease from counting as a takeover.
   await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);

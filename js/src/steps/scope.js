@@ -22,7 +22,8 @@ export const stepsSymbol = Symbol.for("@runlog/client/1/steps");
 export const markSymbol = Symbol.for("@runlog/client/1/mark");
 
 /**
- * Returns the scope of the caller: the step that it runs in, or the run. From then on the agent uses steps.
+ * Returns the scope of the caller: the step that it runs in, or the agent. As a side effect, the agent then counts as
+ * one that uses steps, and not as one that returns events.
  * @param {any} run the context of `record` or `serve`
  * @returns {Scope}
  */
@@ -75,9 +76,9 @@ export class Scope {
    * @type {"returned" | "failed" | "retried" | undefined}
    */
   ended;
-  /** Counts the open steps that have a stored result. They are not in `running`. */
+  /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
   replaying = new WaitGroup();
-  /** Handles the calls that come after the scope has stopped. */
+  /** Rejects the steps that are called after the scope has stopped. */
   refusals = new LateCalls();
   /**
    * Ends the code of this scope with an error, from outside that code.
@@ -94,7 +95,10 @@ export class Scope {
     this.signal = signal;
     this.#steps = steps;
     this.outer = outer;
-    /** Stands for this scope in the async context, without keeping the run in memory. */
+    /**
+     * The key by which an async context finds this scope in `steps.scopes`. `steps.remains` is a weak handle of the
+     * run, so a timer that keeps the mark does not keep the run in memory.
+     */
     this.mark = { run: steps.remains };
     steps.scopes.set(this.mark, this);
     /** What the names of the steps in this scope begin with. */
@@ -103,7 +107,10 @@ export class Scope {
 
   // Calling steps
 
-  /** Resolves when RUN_STARTED is in the log, and steps can begin. */
+  /**
+   * Resolves when RUN_STARTED is in the log, and steps can begin. If the scope has stopped or the run has ended, it
+   * returns the promise of `steps.refusal` instead, which rejects or never settles.
+   */
   ready() {
     return this.#steps.refusal(this) ?? this.#steps.ready();
   }
@@ -139,7 +146,7 @@ export class Scope {
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
-    // Record that the tool was called. At its end, the run checks that each approved tool call was executed.
+    // Record in which scope the tool was called. At its end, the run checks that each approved tool call was executed.
     this.#steps.toolPlaces.set(callId, this.prefix);
     // A tool call gets only one result. The durable fetch may have stored it already.
     const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
@@ -154,7 +161,8 @@ export class Scope {
       call,
       ...options,
     });
-    // A tool call from another run is an approved one. Keep its outcome, so that no later loop executes it again.
+    // If this run has not made the call, an interrupted run has, and a person has approved it. Keep the outcome, so
+    // that another agent loop in this run does not execute the call again.
     if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
@@ -261,7 +269,10 @@ export class Scope {
     });
   }
 
-  /** Whether no step may begin in this scope. That is also so if this host cannot follow the earlier ones. */
+  /**
+   * Whether no step may begin in this scope: its signal has aborted, or all steps of the run are halted. They are
+   * halted, for example, if this host's code does not fit the step records of earlier hosts.
+   */
   get isStopped() {
     return this.signal.aborted || this.#steps.halted.aborted;
   }
@@ -283,7 +294,10 @@ export class Scope {
     return Boolean(this.#running?.size);
   }
 
-  /** Detects whether an inbox of this scope has lost a race. */
+  /**
+   * Detects whether a step `inbox`, which waits for a user message, has lost a `Promise.race` in this scope. It must
+   * then not take the message, because nobody would get it.
+   */
   get races() {
     return (this.#races ??= new Races());
   }
@@ -379,7 +393,8 @@ export class Scope {
   }
 
   /**
-   * Applies the context changes of the tools that an earlier run has finished, when it resumed the same interrupt.
+   * An earlier run may have resumed the same interrupt as this one, and then failed. The tools that it has finished do
+   * not run again, so this applies their stored changes to the framework's context object.
    * @param {ChangeTracker} context
    */
   restoreEarlier(context) {

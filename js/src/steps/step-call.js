@@ -2,6 +2,10 @@
 // else with the outcome of performing the step now (replay-or-run.js).
 //
 // A step is *abandoned* if it still waits when the code that has called it ends. Its promise then never settles.
+//
+// The *journal* has the step records of earlier hosts. A host reads it before its first step. An *inbox* is a step that
+// waits for a user message. It must not take one after the agent has aborted it, or has stopped awaiting it because
+// another promise has won a `Promise.race`.
 import { RunlogError } from "../errors.js";
 import { isBound } from "../runtime/async-context.js";
 import { SharedNames } from "../runtime/determinism-warnings.js";
@@ -11,7 +15,7 @@ import { abortedEarlier, endingWith } from "./inbox.js";
 /** @import { Awaited } from "./wait-steps.js" */
 
 /**
- * @typedef {Object} Call one call of a step. Together with the step's name and tool call, it is a `Task`
+ * @typedef {Object} Call the options of one call of a step. A `Task` has these and those of `Subject`, such as the name
  * @property {Scope} scope the code that has called it: the agent, or the function of another step
  * @property {(attempt: Attempt) => unknown} [work] its function
  * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for
@@ -20,7 +24,7 @@ import { abortedEarlier, endingWith } from "./inbox.js";
  * @property {number} [timeoutMs] of each attempt
  * @property {AbortSignal} [endsWith] the attempt times out when this aborts
  * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
- * @property {boolean} [streams] code outside it sees its progress
+ * @property {boolean} [streams] code outside the step sees its progress, as the callbacks of a model call do
  * @property {() => void} [onAbandoned] says that the step will never return
  * @property {boolean} [pulled] it only advances while code outside it reads its stream, and that code can call steps
  * @property {boolean} [doubtful] the runtime cannot tell whether it was called inside another step
@@ -69,7 +73,8 @@ export class StepCalls {
 
     const isAfterThrow = scope.ended === "failed";
     const performed = steps.ready().then(() => this.#replayOrPerform(task, isAfterThrow));
-    // Only a crash test has a probe. It finds the user's line in the stack trace, so do not call it from further down.
+    // Only a crash test has a probe, which follows each step. It finds the user's line in the current stack trace, so
+    // it must be called here, while the user's code is still on the stack.
     const outcome = heldRun.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = steps.track(outcome, task);
@@ -83,13 +88,14 @@ export class StepCalls {
   }
 
   /**
-   * The general path, which begins when the journal is read.
+   * The general path: it replays or performs a step, after the journal has been read.
    * @param {Task} task
    * @param {boolean} isAfterThrow whether the step was called after the code of its scope had thrown
    */
   #replayOrPerform(task, isAfterThrow) {
     const { scope, name, streams } = task;
     const positionInOrder = scope.order.call(name, streams);
+    // The fields of the step's start record, if the step is performed now. `late` is the stored name of `isAfterThrow`.
     const beginFields = { late: isAfterThrow || undefined, ...positionInOrder };
     const record = scope.past.recordOf(name);
     // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
@@ -116,7 +122,8 @@ export class StepCalls {
   }
 
   /**
-   * Returns the stored outcome of a step, if the journal is read already. Tests always take the general path.
+   * Returns the stored outcome of a step, if the journal is read already. A host that only checks the agent's code
+   * against a run (`heldRun.test`) always takes the general path.
    * @param {Task} task
    */
   #recordForFastPath({ scope, name }) {
@@ -162,7 +169,8 @@ export class StepCalls {
 function pendingIfAbandoned(task, outcome) {
   const returned = outcome.catch((error) => {
     if (!(error instanceof Abandoned)) throw error;
-    // A job that `bindToRun` or `fetchFor` has bound gets an error, so that it does not block its queue.
+    // The caller may be a job in a queue that several runs share, such as a rate limiter, and `bindToRun` or `fetchFor`
+    // has bound it to this run. It gets an error, because a job that never returns would block that queue.
     if (task.scope.ended && isBound())
       throw new RunlogError("run_ended", "the agent or the step of this job has ended");
     return new Promise(() => task.onAbandoned?.());

@@ -1,5 +1,6 @@
 // Writes the reply of one model call into the conversation, from the chunks (AG-UI events) that TanStack's `chat`
-// yields after its middleware. Texts and reasoning are streamed live. All other chunks wait until the step ends.
+// yields after its middleware. Texts and reasoning are streamed live. All other chunks wait until the step ends. An
+// *adapter* is TanStack's client for one model provider.
 //
 // The recorder writes through the step's `Attempt`. `say` streams text to readers at once, `endWith` sets the metadata
 // of a message's END event, and `emit` adds events that are stored with the step's record.
@@ -50,7 +51,8 @@ export class ReplyRecorder {
         return this.#addSignature(chunk);
       case "REASONING_START":
       case "REASONING_END":
-        return; // stored at the end, these would come after the reasoning that they should enclose
+        // Drop these. They should enclose the reasoning, but that is streamed live, and they would be stored after it.
+        return;
       case "TOOL_CALL_START":
         if (!call) this.#startCall(chunk);
         return;
@@ -103,7 +105,8 @@ export class ReplyRecorder {
   }
 
   /**
-   * Keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event.
+   * Keeps one copy of a signature, which is the encrypted value that a provider sends with its reasoning. Adapters
+   * repeat it, and an append has room for only one large event.
    * @param {any} chunk
    */
   #addSignature(chunk) {

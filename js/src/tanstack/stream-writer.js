@@ -1,7 +1,10 @@
-// Writes the chunks (events) that TanStack AI's transports append as one run. Two things do not fit directly:
+// Writes the chunks (events) that TanStack AI's transports append as one run. TanStack opens a "log" for a run, appends
+// to it, and closes it. A `Writer` does that work. The parameter `log` is something else: the client of runlog.
+//
+// Two things do not fit directly:
 //
 //   - TanStack sends RUN_STARTED and RUN_FINISHED for each turn of the model, but a run has only one of each. So the
-//     writer drops the repeated starts, and holds back RUN_FINISHED until the log is closed
+//     writer drops the repeated starts, and holds back RUN_FINISHED until TanStack calls `close`
 //   - TanStack wants an offset for every chunk. A chunk that is not stored gets the last real offset with a unique
 //     suffix, such as `17+1.2`. Reading ignores the suffix
 import { hasCode } from "../errors.js";
@@ -169,7 +172,8 @@ export class Writer {
       heldRun.signal.throwIfAborted();
       if (this.#heldBackFinish) await heldRun.append([serializeEvent(this.#heldBackFinish)]);
       await heldRun.flush();
-      // The chat was stopped. Cancel the run, and release it without a takeover window, so that it ends at once.
+      // The chat was stopped, so cancel the run. `release(0)` gives other hosts no time to take the run over, so it
+      // ends at once.
       if (!this.#heldBackFinish && !this.#failed) {
         await this.#log.cancel(heldRun.runId, { withinMs: 0 });
         await heldRun.release(0);

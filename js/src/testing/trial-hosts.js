@@ -1,6 +1,9 @@
 // A trial of a crash test executes an agent once. Its first host may die at a chosen point, and a second host then
 // takes over. This file creates those simulated hosts. Like a new process, each gets new agents from the user's
 // functions.
+//
+// These functions get the argument `effect`. An agent calls it to report a side effect, such as a payment, so that the
+// test can compare the effects of trials.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { summarizing } from "../hosting/summarize-option.js";
 import { optionError } from "../options/value-checks.js";
@@ -74,11 +77,11 @@ export class TrialHosts {
     return this.all[0]?.signal.aborted ? this.points.at(-1) : undefined;
   }
 
-  /** The steps that the living host has called, and that have no outcome. */
+  /** The steps that the living host has called, and that have no outcome, each as in `pay#1 (agent.js:12)`. */
   get openSteps() {
-    return [...(this.all.at(-1)?.probes.values() ?? [])].flatMap(({ open }) =>
-      [...open].map(([{ name }, line]) => `${name}${line}`),
-    );
+    // The host has a probe for each run. `probe.open` maps each unfinished step to the user's line that calls it.
+    const probes = [...(this.all.at(-1)?.probes.values() ?? [])];
+    return probes.flatMap(({ open }) => [...open].map(([{ name }, line]) => `${name}${line}`));
   }
 
   /** Creates a host, and calls the user's functions that create its agents. */

@@ -1,7 +1,8 @@
 """The webhook handler of a serverless host.
 
-When runs are ready, the cluster sends a webhook, a *wake*. The handler serves runs during that request, and drains
-before it responds.
+When runs are ready, the cluster sends a webhook, a *wake*. The handler serves runs during that request, which is one
+*invocation*. Before it responds, it *drains*: it begins no more steps, lets the running ones finish, and releases its
+runs.
 """
 
 import asyncio
@@ -37,12 +38,18 @@ class WakeHandler:
     """Handles the webhooks of a subscription to ready runs. `Client.handler` makes one."""
 
     _session: Callable[[], Session]
+    """Returns the client's session, which lasts across invocations."""
     _serve: Callable[[Session], Awaitable[int]]
+    """Serves runs with the session of one invocation, and returns their number."""
     _agent: str | None
     _prefix: str
+    """`_agent` and `_prefix` select the runs that the handler serves."""
     _work: float
+    """For how many seconds after the arrival of a wake the handler claims runs and begins steps."""
     _within: float
+    """How many seconds the running steps then have to finish."""
     _idle: float
+    """After so many seconds without a run, the handler responds early."""
 
     def __post_init__(self) -> None:
         require_cryptography()
@@ -65,7 +72,9 @@ class WakeHandler:
     async def _handle(self, wake: Wake, deadline: float) -> int:
         """Accepts a wake, serves until the deadline or until the host is idle, and returns the number of runs."""
         session = self._session()
+        # Each invocation has a session of its own, so that its drain affects no other work of the client.
         async with session.invocation() as invocation:
+            # While the wake is checked, move away from a node that does not respond. It could use up all the time.
             probing = asyncio.create_task(avoid_silent_nodes(invocation.nodes))
             try:
                 await asyncio.wait_for(self._accept(wake, session, invocation), deadline - time.monotonic())
@@ -79,12 +88,15 @@ class WakeHandler:
                 runs = await self._serve(invocation)
             finally:
                 timer.cancel()
+            # Without any run, serving should have ended after `_idle` seconds. If it lasted until the deadline instead,
+            # the cluster has not responded to a request for runs in time.
             never_became_idle = self._idle < self._work and time.monotonic() >= deadline
-            if not runs and never_became_idle:  # no claim has come back in time to show that the host is idle
+            if not runs and never_became_idle:
                 raise Refusal(503, _TOO_LATE)
             return runs
 
     async def _accept(self, wake: Wake, session: Session, invocation: Session) -> None:
+        """Raises unless the wake is correctly signed, is about this handler's runs, and is not a repeated request."""
         await session.wakes.check(wake, invocation.nodes)
         wake.check_runs(self._agent, self._prefix)
         await invocation.levels.require(LEVEL_11_JOBS, "that a handler needs long for its response")

@@ -17,7 +17,10 @@ ATTACHMENT_PLACEHOLDER = {"type": "text", "text": "[left out: an attachment that
 
 
 def without_untrusted(messages: list[Any]) -> list[Any]:
-    """Drops the system and developer messages that came from a ticket that may not write to the thread."""
+    """Drops the system and developer messages that the cluster has marked as untrusted.
+
+    They came with a ticket (a short-lived credential, such as a browser's) that may not write to the thread.
+    """
     return [message for message in messages if not _is_untrusted(message)]
 
 
@@ -30,7 +33,8 @@ def _is_untrusted(message: object) -> bool:
 def readable_messages(messages: list[JsonObject]) -> list[JsonObject]:
     """Replaces each attachment that no model can read with a placeholder, except in the last message.
 
-    An attachment in the last message fails its run. The conversation keeps it, and later runs must not fail, too.
+    The last message is the new one. If its attachment is unreadable, this run should fail. But the conversation keeps
+    that message, and later runs must not fail because of it.
     """
     return [*map(with_placeholders, messages[:-1]), *messages[-1:]]
 
@@ -44,6 +48,7 @@ def with_placeholders(message: JsonObject) -> JsonObject:
 
 def part_or_placeholder(part: JsonObject) -> JsonObject:
     """Returns a content part, or a placeholder if no model can read it."""
+    # `source_of` serves as the check: it raises ValueError for a part that no model can read.
     try:
         return part if part.get("type") == "text" or source_of(part) else ATTACHMENT_PLACEHOLDER
     except ValueError:
@@ -65,7 +70,10 @@ def source_of(part: JsonObject) -> tuple[str, JsonObject]:
 
 
 def new_messages(inputs: list[JsonObject], known_ids: set[str]) -> dict[str, JsonObject]:
-    """Returns the new user messages in the inputs of an inbox, by their ids. A frontend can send all messages again."""
+    """Returns the new user messages by their ids. A frontend can send all messages again.
+
+    `inputs` are those of the queued runs that the step `inbox` has taken.
+    """
     sent = (message for input in inputs for message in input.get("messages") or ())
     return {
         message["id"]: message for message in sent if message.get("role") == "user" and message["id"] not in known_ids

@@ -1,8 +1,9 @@
 """Finds out which attachments of the conversation were in the prompt of a recorded model call.
 
-The record has the names of its attachments, which are digests. But a library can download or convert a file, and so
-change its name. So unknown names stand for the last attachments that no call names. If the conversation has the
-attachments [a, b] and a call names [a, x], then x stands for b.
+The *name* of an attachment is a digest of its content, and the record of a call has the names in its prompt. But a
+library can download or convert a file, and so change its name. The record then has an *unknown* name, which no
+attachment of the conversation has. Unknown names are paired, from the end, with the attachments that no call names.
+If the conversation has the attachments [a, b] and a call names [a, x], then x stands for b.
 """
 
 from ._evidence import Attachment
@@ -15,7 +16,9 @@ class NameMatcher:
     def __init__(self, calls: list[ModelCall], attachments: list[Attachment]) -> None:
         name_lists = [call.attachment_names or [] for call in calls]
         self._recorded_names = set[str]().union(*name_lists)
-        unknown_names = _unknown_names(max(name_lists, key=len, default=[]), attachments)
+        # The unknown names come from one call only: the one with the most attachments.
+        longest_name_list = max(name_lists, key=len, default=[])
+        unknown_names = _unknown_names(longest_name_list, attachments)
         self._names: dict[Attachment, str] = {}
         for attachment in reversed(attachments):
             if attachment.name in self._recorded_names:
@@ -30,8 +33,9 @@ class NameMatcher:
     def was_in(self, call: ModelCall, attachment: Attachment) -> bool:
         """Returns whether the prompt of a call had the attachment."""
         if call.attachment_names is None:
-            # The record is from an earlier version, and counts as having had all attachments. But if other calls of the
-            # run have names, a successful one came before a steering message added the first attachment.
+            # The record is from an earlier version, and has no names. Assume that the prompt had all attachments.
+            # The exception is a successful call in a run whose other calls do have names. It was made before a user
+            # message in the middle of the run added the first attachment, so it had none.
             return not (call.has_succeeded and self._recorded_names)
         if name := self.recorded_name(attachment):
             return name in call.attachment_names

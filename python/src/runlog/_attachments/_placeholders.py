@@ -1,7 +1,10 @@
-"""Replaces the rejected attachments in a prompt with placeholders.
+"""Replaces the attachments in a prompt that a model's provider has rejected with placeholders.
 
 The rejections are known for the attachments of the conversation in the log. But the user's code builds the prompt, and
 can have resized or uploaded a file. So each part of the prompt must first be traced back to its original.
+
+Here a *file* is an attachment of the conversation, and `file.index` is the position of its message there. A *part* is
+an item in the content of a message of the prompt.
 """
 
 from collections.abc import Collection, Sequence

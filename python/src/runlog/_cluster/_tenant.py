@@ -17,6 +17,7 @@ class Tenant:
     """With the tenant `acme`, the program's `chat-1` is `acme:chat-1` in the cluster. Without one, nothing changes."""
 
     def __init__(self, name: str | None = None) -> None:
+        # A name is not empty, and has no colon, except for an optional one at its end: `acme` or `acme:`.
         if name is not None and (not isinstance(name, str) or not name.rstrip(":") or ":" in name.removesuffix(":")):
             raise ValueError(f'a tenant is the part of an id before the first ":", not {name!r}')
         self.prefix = "" if name is None else f"{name.removesuffix(':')}:"
@@ -30,14 +31,17 @@ class Tenant:
         if not self.prefix or not isinstance(id, str):
             return id
         plain = id.removeprefix(self.prefix)
+        # `acme:` and `acme:acme:x` keep their prefix: the first would be empty, and `in_cluster` would not restore the
+        # second.
         return cast(T, plain if plain and not plain.startswith(self.prefix) else id)
 
     def selection(self, prefix: str | None, thread_id: str | None = None, thread_prefix: str | None = None) -> Query:
-        """Returns the parameters of a list.
+        """Returns the query parameters that select the items of a list, such as runs or threads, by their ids.
 
         The list has only this tenant, also if the credential may read all tenants.
         """
-        # Without any prefix, the tenant's own selects the runs. With `thread_prefix`, that selects the tenant already.
+        # An empty `prefix` becomes the tenant's prefix, which selects all its ids. That is not needed with
+        # `thread_prefix`, which gets the tenant's prefix itself.
         return {
             "prefix": self.in_cluster(prefix if thread_prefix else prefix or "") or None,
             "threadId": self.in_cluster(thread_id),

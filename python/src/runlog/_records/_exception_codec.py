@@ -4,7 +4,7 @@ A new host does not run a failed step again, but its agent must get the same err
 the exception in its field `cause`, which has these fields:
 
 - `name`, `message`, `code`, `status`: all languages write and read these.
-- `refusal`: an error message of runlog itself, which readers of the run may see.
+- `refusal`: runlog's own message that a value is too large. Readers of the run may see it.
 - `public`: the `code` and the `message` of a PublicError. `_failures.py` adds this field.
 - `class`, `bases`, `args`, `attributes`, and the `exceptions` of a group: only Python has these.
 
@@ -157,7 +157,7 @@ def _status_of(error: BaseException) -> int | None:
 
 
 def _is_number(value: Any) -> bool:
-    return type(value) in (int, float) and abs(value) < 2**63  # NaN fails that test, too
+    return type(value) in (int, float) and abs(value) < 2**63  # within the range of 64-bit integers, and not NaN
 
 
 def _attribute(owner: object, name: str) -> Any:

@@ -33,6 +33,7 @@ class EarlierStep:
         self.call_id: str | None = item.get("toolCallId")
         """For a tool: the id of its tool call, as the transcript has it. None for other steps."""
         self.original_id: str | None = item.get("originalId")
+        """The id of the tool call in events, if it differs from `call_id`."""
         self.has_result_in_branch = bool(item.get("answered"))
         """Whether the conversation before this run has a result for the tool call."""
         self.result: JsonObject | None = item.get("result")
@@ -96,11 +97,11 @@ class EarlierSteps:
         For example, the step `tool:c1#2` of this run continues `tool:c1#1` of the run `r1`. Then the origin of
         `tool:c1#2/pay#1` is `r1` with the name `tool:c1#1/pay#1`.
         """
-        for taken in sorted(self.continued_tools, key=len, reverse=True):  # the innermost tool first
+        for tool_step in sorted(self.continued_tools, key=len, reverse=True):  # the innermost tool first
             # The step is that tool, or a step inside it.
-            if f"{name}/".startswith(f"{taken}/"):
-                tool = self.continued_tools[taken]
-                return StepOrigin(tool.run_id, tool.name + name[len(taken) :])
+            if f"{name}/".startswith(f"{tool_step}/"):
+                tool = self.continued_tools[tool_step]
+                return StepOrigin(tool.run_id, tool.name + name[len(tool_step) :])
         return StepOrigin(self.function_steps[name].run_id, name) if name in self.function_steps else None
 
     def add_results(self, messages: list[JsonObject]) -> None:
@@ -143,7 +144,8 @@ def _index_for_result(messages: list[JsonObject], call_id: str | None) -> int:
 def _without_last_cancels(records: list[JsonObject]) -> list[JsonObject]:
     """Removes each `cancelled` record after which no step has begun in the same scope.
 
-    Cancelling a tool also cancels the steps inside it. Without these records, such steps count as cut off instead.
+    Cancelling a tool also cancels the steps inside it. Their `cancelled` records would make this run treat them as
+    cancelled, too. Without these records, they count as cut off, as after a crash.
 
     For example, one scope has `begin a, cancelled a, begin b, cancelled b`. Only the last record is removed.
     """

@@ -49,13 +49,13 @@ def watch_races(task: Any) -> None:
 
 
 def unwatch(task: asyncio.Future[Any]) -> None:
-    """Excludes a task, and those that have created it, from the guess about its inboxes."""
+    """Stops watching a task. Its inboxes then never count as lost, even if the task that has created it loses."""
     if isinstance(task.remove_done_callback, _Watch):
         del task.remove_done_callback
 
 
 def race_of_caller() -> Callable[[], bool]:
-    """Returns a function that tells whether the current task has lost a race, or a task that has created it."""
+    """Returns a function that tells whether a race is lost: by the current task, its creator, or a creator of that."""
     watches: list[_Watch] = []
     task: Any = asyncio.current_task()
     while task and isinstance(watch := task.remove_done_callback, _Watch):

@@ -12,6 +12,7 @@ from ._execution import Execution
 
 async def publish_results_at_start(execution: Execution) -> None:
     """Appends the results before the agent begins, and adds them to its messages."""
+    # `has_decisions` says whether this run resumes interrupts.
     earlier_steps, has_decisions = execution.journal.earlier_steps, execution.journal.has_decisions
     # A tool call can have only one result in a run. After a new decision on an interrupt, a graph may run its tool
     # again. So the old results of a graph's tools are published only at the end.
@@ -22,6 +23,8 @@ async def publish_results_at_start(execution: Execution) -> None:
 async def publish_results_at_end(execution: Execution) -> None:
     """Appends the remaining results, when the agent and its steps have ended."""
     tools = execution.journal.earlier_steps.tools
+    # A call can have another id in events (`original_id`) than in the transcript. Skip a tool if this run knows its
+    # call by that id.
     await _publish(execution, [tool for tool in tools if tool.original_id not in execution.has_result_by_call_id])
 
 

@@ -57,7 +57,11 @@ class _Turn:
     inputs: Counter[str] = field(default_factory=Counter)
 
     def prepend(self, messages: list[ChatMessage], *, may_be_inputs: bool) -> None:
-        """Adds the messages of an earlier checkpoint. With `may_be_inputs`, all texts so far count as inputs."""
+        """Adds the messages of an earlier checkpoint.
+
+        `may_be_inputs` says that the checkpoints do not show what the app has passed. Any message that the turn has so
+        far may then have come from the app, so all their texts count as inputs.
+        """
         self.added[:0] = messages
         if may_be_inputs:
             self.inputs.update(message.text for message in self.added)
@@ -65,7 +69,8 @@ class _Turn:
     def messages(self, number: int) -> Iterator[ChatMessage]:
         """Yields the added messages, and marks the user's input among them.
 
-        The first message need not be in the input, because a node can make it from a template.
+        A message with the role `user` is input if the app has passed its text, and each passed text counts once. If the
+        turn begins with such a message, that is always input, because a node can have made it from a template.
         """
         unused = self.inputs.copy()
         for index, message in enumerate(self.added):
@@ -91,26 +96,27 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
 
     The result has the messages `Q1 A1` in turn 0 and `Q2 A2` in turn 1. Its `ends` are `c3` and `c6`.
     """
-    saved, value = await anext(checkpoints)
-    newest = after = chat_messages_in(value)
-    newest_versions = {message.id: message for message in newest if message.id}
-    turn = _Turn(saved.config)
+    checkpoint, value = await anext(checkpoints)
+    newest_messages = messages = chat_messages_in(value)
+    newest_versions = {message.id: message for message in newest_messages if message.id}
+    turn = _Turn(checkpoint.config)
     turns = [turn]
     async for parent, value in checkpoints:
-        before = _in_newest_version(chat_messages_in(value), newest_versions)
-        turn.prepend(_added(before, after), may_be_inputs=not _has_known_inputs(saved, parent))
-        if _begins_turn(saved):
+        parent_messages = _in_newest_version(chat_messages_in(value), newest_versions)
+        turn.prepend(_added(parent_messages, messages), may_be_inputs=not _has_known_inputs(checkpoint, parent))
+        if _begins_turn(checkpoint):
             turn = _Turn(parent.config)
             turns.append(turn)
         turn.inputs.update(_inputs_of(parent))
-        saved, after = parent, before
+        checkpoint, messages = parent, parent_messages
 
-    # Nothing shows that a node has written the messages of the oldest checkpoint.
-    turn.added[:0] = after
-    turn.inputs.update(message.text for message in after)
+    # `checkpoint` is now the oldest one. No parent shows where its messages came from, so all count as inputs.
+    turn.added[:0] = messages
+    turn.inputs.update(message.text for message in messages)
     turns.reverse()
-    is_complete = not saved.parent_config and _begins_turn(saved)
-    return OldTurns(_without_removed_end(_messages_of(turns), newest), [turn.end for turn in turns], is_complete)
+    is_complete = not checkpoint.parent_config and _begins_turn(checkpoint)
+    chat = _without_removed_end(_messages_of(turns), newest_messages)
+    return OldTurns(chat, [turn.end for turn in turns], is_complete)
 
 
 def _in_newest_version(messages: list[ChatMessage], newest_versions: dict[str, ChatMessage]) -> list[ChatMessage]:
@@ -170,7 +176,11 @@ def _added(before: list[ChatMessage], after: list[ChatMessage]) -> list[ChatMess
 
 
 def _has_known_inputs(saved: CheckpointTuple, parent: CheckpointTuple) -> bool:
-    """Reports whether `parent` has the inputs that led to `saved`. It lacks them with `durability="exit"`."""
+    """Reports whether `parent` has the inputs that led to `saved`.
+
+    It lacks them if the checkpoints between the two were not stored, as with `durability="exit"`. LangGraph's step
+    number then grows by more than 1. It also lacks them if `saved` comes from `update_state`, or has no `source`.
+    """
     steps = saved.metadata.get("step", 0) - parent.metadata.get("step", 0)
     return steps <= 1 and saved.metadata.get("source") not in ("update", None)
 

@@ -5,7 +5,8 @@ interrupt, or its host dies, the node runs again and would repeat the finished c
 is recognized (`CallKeys`), and runs as a step that stores its result at once (`ToolSteps`).
 
 A *namespace* is LangGraph's path of a running node, such as `agent:ID|tools:ID`. An *invocation* is one call of
-`invoke`.
+`invoke`. `no_repeat` has the names of the tools that must not run again after a crash has cut them off. A *drain* is
+the graceful stop of a host. It can cut a node off, which a new host then runs again.
 """
 
 import asyncio
@@ -121,7 +122,7 @@ class ToolCalls(BaseCallbackHandler):
         """Returns the stored result of a tool call, or runs the tool. Identical call ids in a node take turns."""
         namespace = request.runtime.config["configurable"]["checkpoint_ns"]
         call_id = logged_id(request.tool_call["id"] or "")
-        edit = edit_of(request, self._store.resume_values())
+        edit = edit_of(request, self._store.resume_values())  # the `name` and `args` that an approver has set
         name = (edit or request.tool_call)["name"]
         repeat = name not in no_repeat and not is_no_repeat_in_outer_agent(name)
 
@@ -135,7 +136,7 @@ class ToolCalls(BaseCallbackHandler):
 
         key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
         graph = graph_of(namespace)
-        is_hidden = self._live_events.is_call_hidden(graph, call_id)
+        is_hidden = self._live_events.is_call_hidden(graph, call_id)  # whether readers lack the call
         call = DurableCall(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
         try:
             with open_steps.running(self._steps.step_name(call_id), outer), self.as_current():
@@ -191,7 +192,8 @@ class ToolCalls(BaseCallbackHandler):
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
-            # Warn if the node has called a step before its interrupt, because that step will run again.
+            # Warn if the node has called a step before its interrupt, because that step will run again. The names of
+            # the node's steps begin with `NAMESPACE#1/`.
             check_pause(f"{escape(namespace)}#1", self._execution.journal.attempt_counts)
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
@@ -226,7 +228,10 @@ class ToolCalls(BaseCallbackHandler):
             return self._store.state.newest_checkpoint(self._execution.held_run.thread_id) or ""
 
     def _check_protection(self, name: str, config: RunnableConfig) -> None:
-        """Raises if a new host would not recognize the call of a `no_repeat` tool, and no outer one protects it."""
+        """Raises if a new host would not recognize the call of a `no_repeat` tool, and so would run it again.
+
+        A call inside another `no_repeat` tool is safe anyway, because that outer tool does not run again.
+        """
         if is_outside_no_repeat_tools() and not self._has_checkpoints(config):
             raise ValueError(
                 f"no_repeat cannot protect the tool {name}, because its graph does not use "
@@ -235,8 +240,10 @@ class ToolCalls(BaseCallbackHandler):
 
     def _has_checkpoints(self, config: RunnableConfig) -> bool:
         """Reports whether a node's graph uses the run's checkpointer. If not, a new host gets new tool call ids."""
-        is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True  # of the functional API
+        # LangGraph ends the path of a `@task` of its functional API with True.
+        is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True
         graph = graph_of(config["configurable"]["checkpoint_ns"])
+        # `opened` has the graphs that have begun or continued with this checkpointer.
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
     async def _wait_for_calls(self, namespace: str) -> None:

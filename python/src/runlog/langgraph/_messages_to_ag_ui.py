@@ -16,9 +16,10 @@ from .._events import as_text, call_events, to_text
 
 
 class Call(NamedTuple):
-    """A tool call. Its arguments are JSON, or the text of a model that is not valid JSON."""
+    """A tool call. `arguments` is JSON text, unless the model has sent invalid JSON, which is kept as it is."""
 
     graph_id: str
+    """Its id in the graph's messages, as the provider has sent it."""
     name: str
     arguments: str
 
@@ -84,7 +85,10 @@ def result_for_caller(state: Any) -> Any:
 
 
 def progress_event(value: Any) -> JsonObject:
-    """Returns the event for a value of the stream writer. The AI SDK reads only names that begin with `data-`."""
+    """Returns the event for a value that a node has passed to LangGraph's stream writer, such as its progress.
+
+    The AI SDK reads only names that begin with `data-`.
+    """
     return {"type": "CUSTOM", "name": "data-custom", "value": _as_json(value)}
 
 

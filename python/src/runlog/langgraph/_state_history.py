@@ -40,6 +40,8 @@ class StateHistory:
 
     def add(self, run_id: str, record: JsonObject, operations: list[Operation]) -> None:
         """Adds a stored record, and applies its operations."""
+        # A change of the history is the first operation of its record. If a case matches, it sets `operations` to the
+        # remaining ones.
         match operations:
             case [["take_back", last_run], *operations]:
                 end = max(index for index, change in enumerate(self.changes) if change.run_id == last_run) + 1
@@ -59,7 +61,7 @@ class StateHistory:
         return state
 
     def _switch_to(self, changes: list[Change]) -> None:
-        """Keeps the current changes for a later `bring_back`."""
+        """Replaces the history, and computes its state. It keeps the old history for a later `bring_back`."""
         self.before_rollback[self.changes[-1].run_id] = self.changes
         self.changes = changes
         self.state = self.state_before(len(changes))

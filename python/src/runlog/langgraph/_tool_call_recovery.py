@@ -5,7 +5,7 @@ interrupt, and reaches the same tool calls again. A call that had begun before t
 run again, it continues its old step, with the same idempotency key. Otherwise the graph gets its old outcome.
 
 A tool call has three names here: `graph_id` is the provider's id in the graph's messages, `call_id` is its id in the
-log, and `call_key` identifies it in the graph's stored state.
+log, and `call_key` identifies it in the graph's stored state. `repeat` is false for a tool that must not run twice.
 """
 
 from typing import Any
@@ -44,7 +44,10 @@ class EarlierCalls:
         self._before_edits: dict[str | None, Any] = {}  # the content of results, by the ids of their messages
 
     def outcome(self, graph_id: str, call_key: str, *, repeat: bool, is_edited: bool) -> Any:
-        """Returns the result of a call that was taken back and must not run again. Otherwise it returns None."""
+        """Returns the old result of a call that was rolled back and must not run again. Otherwise it returns None.
+
+        `is_edited` says that the new decision has changed the call.
+        """
         call_id = logged_id(graph_id)
         if not (effect := self._store.state.effects.get(call_id)):
             return None
@@ -92,7 +95,9 @@ class EarlierCalls:
         journal = self._execution.journal
         # `journal.earlier_steps` has the steps of the failed runs that have resumed the same interrupts.
         if step := journal.earlier_steps.tool(call_id):
-            step.result = None  # the old result no longer counts, even if this attempt only pauses
+            # The run would publish the old result at its end. But the tool now runs again, so that result no longer
+            # counts, even if this attempt only pauses.
+            step.result = None
         if started := self._started.pop(call_id, None):
             journal.continue_tool(name, started.as_step(call_id))
         elif step and step.run_id not in self._store.run_ids:
@@ -104,13 +109,16 @@ class EarlierCalls:
         self._started.pop(call_id, None)
 
     def is_denied(self, call_key: str, *, repeat: bool) -> bool:
-        """Reports whether this run's decisions forbid the effect of a tool that has raised an interrupt."""
+        """Reports whether a tool has raised interrupts, and this run's decisions on them are all clear denials.
+
+        The tool can then be assumed to have done nothing.
+        """
         decisions = self._store.decisions()
         given = [decisions[id] for id in self._store.state.tool_interrupts.get(call_key, ()) if id in decisions]
         return bool(given) and all(forbids_effect(decision, repeat=repeat) for decision in given)
 
     def _use_old_result(self, graph_id: str) -> Any:
-        """Returns the result of a call that was taken back, and restores its changes of the context."""
+        """Returns the result of a call that was rolled back, and restores its changes of the context."""
         call_id = logged_id(graph_id)
         effect = self._store.state.effects[call_id]
         conversation = self._execution.branch["messages"]
@@ -121,7 +129,8 @@ class EarlierCalls:
         step = self._execution.journal.earlier_steps.tool(call_id)
         for message in results_in(result):
             # Do not publish a result twice. If the model has reused the id, the event would replace another call's
-            # result.
-            if not (step and step.result) and has_result(conversation, message.tool_call_id, text_of(message.content)):
+            # result. A `step.result` is only in this host's copy of the conversation, so readers still need it.
+            is_unpublished = step and step.result
+            if not is_unpublished and has_result(conversation, message.tool_call_id, text_of(message.content)):
                 self._live_events.published_result_ids.add(message.id)
         return result

@@ -50,7 +50,8 @@ class TurnInput:
         new_messages = self.new_messages()
         if input is None or has_messages(input):
             input = await self._chat_input(input, new_messages)
-        # The tool calls from before a rollback no longer matter in a new turn, so empty their list.
+        # After a changed decision, the graph is rolled back, and `effects` keeps the tool calls that had begun before
+        # that. They no longer matter in a new turn, so empty that list.
         if self._store.state.effects:
             self._store.deferred_operations.append(["effects", {}])
         return Turn(input, [message["id"] for message in new_messages])
@@ -64,7 +65,8 @@ class TurnInput:
         conversation = self._run.messages
         checkpoint_id = self._store.state.newest_checkpoint(self._held_run.thread_id)
         in_state = await self._messages_at(checkpoint_id)
-        # Without an earlier `invoke`, a state can only have been copied, as `from_checkpointer` does.
+        # If no `invoke` has run in this thread, but the graph has a checkpoint, that is a copy: `from_checkpointer` has
+        # imported it from the app's old checkpointer.
         was_invoked = any(self._store.state.invocations.values())
 
         # A run has stopped either during tool calls, or during a reply.
@@ -74,7 +76,7 @@ class TurnInput:
         if was_invoked:  # readers may not have the calls of a copied chat, so they get no results for those
             await self._complete_calls(results)
         elif checkpoint_id:
-            lacking_ids -= await covered_by_copy(self._saver)
+            lacking_ids -= await covered_by_copy(self._saver)  # the copy has these messages already
 
         if input is None:
             input = {}
@@ -83,12 +85,14 @@ class TurnInput:
         else:
             messages = self._filter_passed_messages(input["messages"], conversation, in_state)
         chat_input = {**input, "messages": [*results, *self._without_rejected_attachments(messages)]}
+        # A subgraph that paused in the last run and gets no decision has open calls, too. They get error results.
         await close_calls_of_subgraphs(self._saver, {result.tool_call_id for result in results})
         return chat_input
 
     async def _messages_at(self, checkpoint_id: str | None) -> Any:
         state = await state_at(self._graph, self._held_run.thread_id, checkpoint_id) if checkpoint_id else {}
-        return state["messages"] if has_messages(state) else []  # an entrypoint can have any result, or none yet
+        # The state of an `@entrypoint` of LangGraph's functional API is its result. That can be any value, or absent.
+        return state["messages"] if has_messages(state) else []
 
     async def _complete_calls(self, results: list[ToolMessage]) -> None:
         """Publishes the results of open calls, and makes the graph apply the state updates of finished tools."""
@@ -97,11 +101,17 @@ class TurnInput:
         await keep_writes(self._saver, self._graph.channels, finished_call_ids)
 
     def _filter_passed_messages(self, messages: list[Any], conversation: list[Any], in_state: list[Any]) -> list[Any]:
-        """Returns the messages of a user-supplied input that the graph should get. It can be all of `run.messages`."""
+        """Returns the messages of a user-supplied input that the graph should get.
+
+        The input can be all of `run.messages`, which also has the replies of *workers*: subgraphs whose messages are
+        not part of the chat, such as an agent inside a tool. The graph's model would take those for its own replies.
+        A *subagent* is a worker whose messages have a `subagentRunId`.
+        """
         if replaces_by_id(self._graph.channels.get("messages")):
-            # The state keeps its old messages, so leave out those, and the messages of subgraphs outside the chat.
+            # The state keeps its old messages. So leave out those, and the replies of all workers.
             return without_known(without_workers(messages, in_state, is_from_worker), conversation, in_state)
-        # This state may have dropped a subgraph's reply, so leave out only the messages of subagents.
+        # This state may have dropped a subgraph's reply that was part of the chat, so its absence proves nothing. Leave
+        # out only the messages of subagents.
         return without_workers(messages, in_state, is_from_subagent)
 
     def _without_rejected_attachments(self, messages: list[Any]) -> Any:

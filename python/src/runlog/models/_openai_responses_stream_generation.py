@@ -16,11 +16,11 @@ class _StreamedText(NamedTuple):
     field: str
     event_prefix: str
 
-    def delta_event(self, holder: JsonObject) -> JsonObject:
-        return {"type": f"{self.event_prefix}.delta", "delta": holder.get(self.field, "")}
+    def delta_event(self, item_or_part: JsonObject) -> JsonObject:
+        return {"type": f"{self.event_prefix}.delta", "delta": item_or_part.get(self.field, "")}
 
-    def done_event(self, holder: JsonObject) -> JsonObject:
-        return {"type": f"{self.event_prefix}.done", self.field: holder.get(self.field, "")}
+    def done_event(self, item_or_part: JsonObject) -> JsonObject:
+        return {"type": f"{self.event_prefix}.done", self.field: item_or_part.get(self.field, "")}
 
 
 ARGUMENT_FIELD_BY_ITEM_TYPE = {"function_call": "arguments", "custom_tool_call": "input"}

@@ -18,7 +18,7 @@ from ._private_api import agent_of_handoff, agent_of_tool, function_of
 def team_of(agent: Agent[Any], *, as_tools: bool = True, without: Collection[str] = ()) -> list[Agent[Any]]:
     """Returns an agent, and the agents that it reaches through handoffs and `as_tool`, at any depth.
 
-    It does not follow the tools whose names are in `without`.
+    It follows no tools if `as_tools` is false, and never those whose names are in `without`.
     """
     team = [agent]
     for current in team:  # breadth-first search: the list grows during the loop
@@ -45,7 +45,10 @@ def targets_of(handoff: Agent[Any] | Handoff[Any, Any]) -> list[Agent[Any]]:
 
 
 def reachable(start: object, *, into_agents: bool = True) -> list[object]:
-    """Returns an agent or a handoff, and all objects to which its tools, handoffs and functions refer."""
+    """Returns an agent or a handoff, and all objects to which its tools, handoffs and functions refer.
+
+    If `into_agents` is false, the search stops at each agent that it finds.
+    """
     found: list[object] = [start]
     known = {id(start)}
     for current in found:

@@ -45,7 +45,8 @@ class ModelStream:
             # With OpenAI's own address, the SDK raises for a stream of Chat Completions that lacks its last chunk.
             is_cut_off = self._awaits_last_chunk and isinstance(error, ModelBehaviorError)
             has_broken = is_cut_off or is_broken_stream(error, has_begun=self._has_begun)
-            if not (self.end and has_broken):  # nothing is missing after the last event
+            # Ignore a stream that breaks after the event with the whole reply, because nothing is missing then.
+            if not (self.end and has_broken):
                 self.is_broken |= has_broken
                 raise
         finally:
@@ -55,6 +56,7 @@ class ModelStream:
             raise ModelBehaviorError("the model's stream ended before its reply was complete")
         response = self.end.response
         model, output = getattr(response, "model", ""), response.output or self._items
+        # A model can also say whether the agent's turn ends. `turn_of` stores that in the value, too.
         return reply_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
     def value_of(self, response: ModelResponse) -> JsonObject:

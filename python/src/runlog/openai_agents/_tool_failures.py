@@ -49,7 +49,9 @@ def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
 
     def describe_failure(context: Any, error: Exception) -> Any:
         if isinstance(error, StepInterrupted) and failure_function is default_tool_error_function:
-            return str(error)  # the default text can hide that a second call would repeat an effect
+            # A step in the tool was cut off, and may have had its effect. The model must learn that before it calls the
+            # tool again, and the SDK's default text can hide it.
+            return str(error)
         # Format the error as for the original tool. The SDK would not apply `tool_error_formatter` to the copy, because
         # the copy has an error function.
         describe = sdk_tools.maybe_invoke_function_tool_failure_error_function

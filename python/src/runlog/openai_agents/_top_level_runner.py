@@ -33,7 +33,7 @@ class TopLevelRunner:
         self.invocation = invocation
         self._delayed_events = events
         self._copies = DurableCopies(invocation, lambda model: DurableModel(model, invocation, events, outer_step))
-        self._copies.agent(agent)
+        self._copies.agent(agent)  # makes the copies now, which checks the agents
 
     def input_guardrails_of(self, agent: Agent[Any]) -> list[InputGuardrail[Any]]:
         """Returns the guardrails that check the input if `agent` replies first."""
@@ -42,6 +42,7 @@ class TopLevelRunner:
     def adopt(self, state: RunState[Any], open_calls: set[str], denied_calls: set[str]) -> None:
         """Makes a stored state continue with the durable copies. Its open tool calls get their results in this run."""
         self._copies.adopt(state)
+        # `_copies.adopt` has put the handoffs of the state's last reply into `invocation.calls`.
         handoff_calls = {call.call_id for call in self.invocation.calls}
         self._delayed_events.expect_results(open_calls | handoff_calls, denied_calls)
 
@@ -51,6 +52,7 @@ class TopLevelRunner:
         """Runs the durable copy of an agent. `options` go to `Runner.run`."""
         # The input of a stored state has passed its guardrails in the earlier run.
         guardrails = [] if isinstance(input, RunState) else self.input_guardrails_of(agent)
+        # The gate holds the first reply back until this many guardrails have passed the input.
         self._delayed_events.input_gate.expect(len(guardrails))
         options["run_config"] = self._config_with_input_filter(steering)
         return await self._run_and_publish(self._copies.agent(agent), input, options)
@@ -76,7 +78,7 @@ class TopLevelRunner:
 
     async def _run_and_publish(self, agent: Agent[Any], input: Any, options: dict[str, Any]) -> RunResult:
         """Calls `Runner.run`, and then publishes the remaining replies and results, however it has ended."""
-        watch_runner()
+        watch_runner()  # makes the agents durable that tools start through the SDK's `Runner`
         token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
         try:
             result = await Runner.run(agent, input, **options)

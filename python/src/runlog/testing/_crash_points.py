@@ -39,7 +39,10 @@ class CrashPointIds:
     """Gives each point of a trial an id that is the same in all trials, also if parallel steps change their order."""
 
     def __init__(self, fixed_parts: Collection[str]) -> None:
-        """`fixed_parts` has the steps and nodes whose names are the same in all trials. The others contain new ids."""
+        """`fixed_parts` has the steps and nodes whose names are the same in all trials.
+
+        Other names contain an id that is new in each trial, such as that of a tool call. So they all count as "?".
+        """
         self._fixed_parts = fixed_parts
         self._count_by_kind = Counter[object]()
 
