@@ -25,6 +25,7 @@ export function rejectUnrecordedOptions(options) {
     if (options[name])
       throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does${advice}`);
   }
+  // This option lists, for each tool, the tools that may call it. Only a tool that runs at the provider may do that.
   for (const caller of Object.values(options.experimental_toolCallers ?? {}).flat()) {
     const tool = options.tools?.[caller];
     if (tool && tool.type !== "provider")

@@ -1,6 +1,9 @@
 // `answerOf` returns a reply as an app saves it in its own table. Several runs can write one reply, for example before
 // and after an approval. Each of them gives it a higher `version`, so that the table can keep the newest save.
 //
+// Retention can *purge* the runs of an old chat from the log. The app can then copy the rows of its table back, with
+// the option `fromTable`. A copied message has the fields `rowVersion` and `answer` in its metadata (see `markOf`).
+//
 // If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
 // forgotten the thread, `version` begins at 1 again, so the table can drop that save.
 import { readBranch, readThread } from "../cluster/history.js";
@@ -138,7 +141,7 @@ async function updatedPreviousReply(log, thread, { row: next, turns, sources, ru
   const message = turns.at(-3);
   if (!message || callsOf(message).length === 0) return undefined;
 
-  // If the outcome was sent for a row of the table, it carries a version to continue from.
+  // If the previous reply was copied back from the table, its last message has the version to continue from.
   const { rowVersion } = markOf(sources.get(message)?.at(-1));
   if (rowVersion !== undefined)
     return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
@@ -147,6 +150,7 @@ async function updatedPreviousReply(log, thread, { row: next, turns, sources, ru
   if (!runBefore) return undefined;
   const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
   if (!row || !hadOpenCall(row, message.id)) return undefined;
+  // A reply whose last run has failed gets no new version.
   if (hasFailed(await runOf(log, runBefore))) return undefined;
   return { ...row, message, version: row.version + 1 };
 }

@@ -2,8 +2,9 @@
 // and replies, too. So a watcher follows the thread's events, and loads the thread again whenever a run is queued,
 // starts or ends. Each load first reads (chat-updates.js), and then changes the chat in one synchronous update.
 //
-// The conversation (chat-request-queue.js) has the open requests of the SDK. Its `version` goes up when one of them
-// changes, and what a load has read before that is out of date.
+// In this file, the *chat* is the SDK's object, which the app renders, and `view` makes the changes in it. All chats of
+// one thread share a *conversation* (chat-request-queue.js), which has the SDK's open requests. Its `version` goes up
+// when one of them changes, and what a load has read before that is out of date.
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { fallback, hasCode } from "../errors.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
@@ -58,6 +59,7 @@ export class ThreadWatcher {
     const first = this.#load(true);
     this.#loading = first.catch(() => {});
     first.then((cursor) => this.#follow(cursor)).catch(this.onError);
+    // `unlessDown` rejects if runlog is down for longer than `waitMs` during the first load.
     conversation.unlessDown(() => this.#loading).catch((error) => this.#showOutage(error));
   }
 
@@ -70,6 +72,7 @@ export class ThreadWatcher {
     this.onError(error);
     if (this.#stop.signal.aborted || this.#conversation.requests.length > 0) return;
     this.#outageVersion = this.#conversation.version;
+    // `join` makes the chat stream a reply. With an error instead, the chat fails with that error.
     this.view.join(error);
   }
 
@@ -119,7 +122,7 @@ export class ThreadWatcher {
    * @param {string} after the cursor to begin at
    */
   async #follow(after) {
-    const { query } = conversationCacheOf(this.#nodes); // only the types of the events matter here
+    const { query } = conversationCacheOf(this.#nodes); // leaves out attachments: only event types matter here
     for (;;) {
       try {
         for await (const { event } of follow(this.#nodes, this.#conversation.threadId, {
@@ -163,7 +166,7 @@ export class ThreadWatcher {
       await conversation.stopped;
       const thread = await readThread(this.#nodes, conversation.threadId, this.#readOptions);
       const [run] = thread.runs;
-      // A reply that was finished before the watch began is shown as history, and not streamed.
+      // A reply that was finished before the watch began is shown as history. Mark it, so that it is not streamed.
       if (isFirst && run?.ended) this.view.streamed.add(run.runId);
       if (isFirst && !run) this.view.isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
 

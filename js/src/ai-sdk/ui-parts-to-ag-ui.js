@@ -23,8 +23,8 @@ import { marked } from "./event-metadata.js";
 
 /**
  * Returns the field `metadata` of an event, or nothing if it would be empty.
- * @param {Record<string, unknown>} facts that only the AI SDK understands
- * @param {Record<string, unknown>} [others]
+ * @param {Record<string, unknown>} facts that only the AI SDK understands. `marked` puts them below the key "ai-sdk"
+ * @param {Record<string, unknown>} [others] further fields of the metadata
  */
 export function metadataOf(facts, others) {
   const given = Object.entries(facts).filter(([, value]) => value !== undefined && value !== null);
@@ -153,6 +153,7 @@ export class PartTranslator {
     const call = /** @type {Call} */ (this.#calls.get(toolCallId));
     if (call.args === "") yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(input ?? {}) };
     call.state = "called";
+    // If the call was started anew above, its START has the metadata already.
     const end = { type: "TOOL_CALL_END", toolCallId, ...(fits && callMetadata(chunk)) };
     // Keep a call of the provider open until the step ends, because only an open call can be withdrawn with its result.
     if (chunk.providerExecuted) call.ending = end;

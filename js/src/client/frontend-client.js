@@ -1,5 +1,10 @@
 // The client for frontends, which the client for hosts (index.js) extends. Its methods check their options and the
 // level of the cluster, translate ids for the tenant, and send the request.
+//
+// - The level is the version of the cluster's features. `_level.need` rejects if the cluster is too old for a feature.
+// - A tenant's ids have a prefix in the cluster. `inCluster` adds it. `inProgram` removes it from an id, and `received`
+//   from the ids in a response.
+// - `checkName` accepts undefined. So `?? null` makes a name required.
 import { checkFixed } from "../cluster/access.js";
 import { changes, sync } from "../cluster/change-feed.js";
 import { connectBranch, connectThread } from "../cluster/thread-connect.js";
@@ -39,7 +44,7 @@ import { resultOf } from "./run-result.js";
 import { submit } from "./submit.js";
 /** @import { AskOptions, Client, Hit, AgentOrName, Options, ScheduleOptions } from "../types.js" */
 
-/** Creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
+/** The client of a web page. It creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
 export class PageClient {
   #keepWaiting;
   /**

@@ -12,13 +12,14 @@ import { follow } from "./tail.js";
 export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
 
 /**
- * Reports whether somebody has deleted a thread, which may have begun again. A purge does not count, because an
- * app can keep its chats for longer than the cluster.
+ * Reports whether somebody has deleted a thread, which may have begun again. A purge, in which retention removes old
+ * runs, does not count, because an app can keep its chats for longer than the cluster.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {AbortSignal} [signal]
  */
 export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
+  // The thread has had no run yet.
   if (ordinalOf(cursor) === 0) return false;
   // A node skips deleted runs when it sends a thread's events. So read one event from inside the first run, or from
   // inside the last one if no run is left. If that event belongs to a later run, the run was deleted.
@@ -28,6 +29,7 @@ export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
       after: `c${ordinal}.1`,
       live: false,
       signal,
+      // This parameter leaves out the content of attachments, which is not needed here.
       query: conversationCacheOf(nodes).query,
     });
     try {

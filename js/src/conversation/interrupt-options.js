@@ -1,5 +1,6 @@
-// The options of an interrupt, which say who may decide on it and in which form. Also the rules that say what a
-// decision means: whether it approves or denies a call, and for which run.
+// A run can end with an interrupt, such as a request to approve a tool call. A later run brings a person's decision in
+// the `resume` of its input. This file has the options of an interrupt: `needs` says who may decide, and `expects` in
+// which form. It also says what a decision means: whether it approves or denies a call, and for which run.
 import { RunlogError } from "../errors.js";
 import { isObject } from "../json.js";
 import { optionError } from "../options/value-checks.js";
@@ -59,7 +60,7 @@ export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] 
 export const askedBy = (runId) => ({ "runlog.askedBy": runId });
 
 /**
- * Returns the `resume` of an input. In a lenient run, that can be anything.
+ * Returns the decisions in an input. A run with `grammar: "lenient"` is not validated, so `resume` can be anything.
  * @param {any} input
  * @returns {Array<Record<string, any>>}
  */
@@ -79,15 +80,18 @@ export const approves = (payload) => payload === true || payload?.approved === t
 export const denies = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
 
 /**
- * Reports whether the `resume` of a run says yes. The cluster has checked who sent that. An approval that another
- * run has got does not count, or a frontend could use it again on a new branch.
+ * Reports whether this very run has brought an approval for an interrupt. The cluster has checked who sent it. An
+ * approval in another run does not count, or a frontend could use it again on a new branch.
  * @param {InterruptEntry} entry
  * @param {string} runId
  */
 export const isApprovedBy = ({ byRunId, status, response }, runId) =>
   byRunId === runId && status === "resolved" && approves(response);
 
-/** @param {string} interruptId */
+/**
+ * Returns the error for the approval of a call that can no longer run, for example because its turn was replaced.
+ * @param {string} interruptId
+ */
 export const outdatedApproval = (interruptId) =>
   new RunlogError(
     "interrupt_outdated",
@@ -99,7 +103,8 @@ export const outdatedApproval = (interruptId) =>
   );
 
 /**
- * Reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
+ * Reports whether a decision denies or cancels an interrupt outside this branch. That happens if the user has edited
+ * or regenerated the turn that raised the interrupt.
  * @param {InterruptEntry[]} interrupts of the branch
  * @param {Record<string, any>} decision
  */

@@ -15,7 +15,7 @@ export const processHeldRuns = (processWide[Symbol.for("@runlog/client/1/held")]
 /**
  * Returns the run with this id that this process holds.
  * @param {string} runId
- * @param {string} [holder]
+ * @param {string} [holder] the name under which a client takes leases. If it is given, only that client's runs count
  */
 export function findHeldRun(runId, holder) {
   for (const heldRun of processHeldRuns) {
@@ -37,7 +37,8 @@ export function dropHeldRun(heldRun) {
 }
 
 /**
- * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it did.
+ * Forgets a run if it is an orphan: a serverless platform has ended the incoming request that worked on it. This
+ * process can then take the run over. It reports whether the run was an orphan.
  * @param {HeldRun} heldRun
  */
 export function dropIfOrphan(heldRun) {

@@ -126,6 +126,7 @@ function blockOf({ content_block, deltas }) {
  */
 function piecesIn({ type, text, thinking, signature, data }, index) {
   if (type === "text" || type === "text_delta") return [{ kind: "TEXT", text }];
+  // For a tool that the provider runs, the piece only marks the position of its call in the reply.
   if (isBuiltInBlock({ type })) return [{ kind: "TOOL" }];
   if (type === "redacted_thinking") return [{ kind: "REASONING", block: index, redacted: data }];
   return ["thinking", "thinking_delta", "signature_delta"].includes(type)

@@ -2,6 +2,9 @@
 // the durable tool. This file finds the call of the earlier run to which that invocation belongs, and throws if the
 // call lacks its approval. Its functions return undefined if no call matches.
 //
+// A *call* is the model's request for a tool, as the conversation has it. An *invocation* is the program's execution of
+// the tool's function. An invocation that matches no call runs as a *standalone step*, outside the conversation.
+//
 // A scope is the agent, or the function of one step. `steps.toolPlaces` maps the id of each tool call whose tool has
 // begun in this run to the `prefix` of the scope that runs it.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
@@ -28,6 +31,8 @@ import { isRecorded, notApprovedError } from "./tool-call-matching.js";
  */
 export async function matchEarlierById(caller, sentId, invocation) {
   const calls = await openCallsFor(caller);
+  // The two ids of a call can differ: the log shortens a very long id (`shortIdOf`), and the transcript adds a suffix
+  // to a reused one, which `asSent` removes.
   const id = (await shortIdOf(sentId)) ?? sentId;
   const call = calls.find((open) => open.id === id || asSent(open.id) === id);
   if (!call) {
@@ -69,7 +74,8 @@ export async function matchEarlierByArguments(caller, invocation) {
 }
 
 /**
- * Returns the calls of earlier runs to which a tool can give a result.
+ * Returns the calls of earlier runs to which a tool can give a result. There are none for a tool that another tool
+ * invokes, or after the scope has stopped or the run's steps have closed.
  * @param {Caller} caller
  */
 const openCallsFor = async ({ steps, scope }) =>
@@ -111,7 +117,11 @@ function likeliestCalls(calls, args) {
 /** @param {EarlierCall} call */
 const isApproved = ({ interruptState }) => interruptState === "approved";
 
-/** @param {EarlierCall} call */
+/**
+ * A call without an interrupt counts only if its tool has begun, or if it `isDue`: it is in the last reply, or this
+ * run resumes an interrupt.
+ * @param {EarlierCall} call
+ */
 const needsNoApproval = ({ interruptState, isDue, hasBegun }) => !interruptState && (isDue || hasBegun);
 
 /**
@@ -138,6 +148,7 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
  */
 function assign(caller, call, invocation, { isAmbiguous }) {
   const { steps, scope } = caller;
+  // A call without an interrupt needs no approval, so it counts as approved.
   const { id, hasBegun, payloads, interruptState = "approved" } = call;
   const isFirstStart = !hasBegun && !steps.toolPlaces.has(id);
   if (isFirstStart && ranAsStandaloneStep(caller, invocation)) return undefined;
@@ -152,8 +163,8 @@ function assign(caller, call, invocation, { isAmbiguous }) {
 }
 
 /**
- * Reports whether an older version (commit 55acc7f4) has run an invocation as a standalone step, in this run or an
- * earlier one. It must then stay one, so that the step keeps its idempotency key.
+ * Reports whether an invocation is recorded as a standalone step, in this run or an earlier one. An older version of
+ * this package (commit 55acc7f4) has stored it so. It must stay one, so that the step keeps its idempotency key.
  * @param {Caller} caller
  * @param {Invocation} invocation
  */

@@ -39,7 +39,8 @@ export function recordedCallsIn(scope) {
     const isOutcome = step !== undefined;
     calls.set(fullName, isOutcome ? { ...call, endIndex: index, isFromFailedRun: retried } : call);
   }
-  // The agent's own scope, which has no `outer` step, never drops a call.
+  // A host can drop a recorded call, and send another request instead, if only model calls began after it. That is
+  // allowed only inside a step. The agent's own scope has no `outer` step.
   const droppable = droppableAmong(scope.outer ? stepsOfScope : []);
   return [...calls.values()].map((call) => ({ ...call, isDroppable: droppable.has(call.fullName) }));
 }
@@ -67,7 +68,8 @@ function startedCall({ prefix }, fullName, startIndex) {
 }
 
 /**
- * Returns the replies that earlier hosts have stored, also inside steps that this host skips.
+ * Returns the replies that earlier hosts have stored, also inside steps that this host skips. Their long texts can
+ * still be references to events (see text-deduplication.js).
  * @type {(steps: import("../types.js").Steps) => import("./reply-record.js").Reply[]}
  */
 export const earlierReplies = ({ past }) =>
@@ -80,6 +82,7 @@ export const earlierReplies = ({ past }) =>
  * @param {ModelRequest["body"]} body
  */
 export async function wasRequested({ past }, format, body) {
+  // The digest also covers whether the request streams, so try both. It is the first digest in the name of a step.
   const digests = await Promise.all([true, false].map((streams) => userMessageDigestOf({ format, body, streams })));
   return past.records.some(({ begin, step }) =>
     digests.some((userMessage) => `/${step ?? begin}`.includes(`/model:${userMessage}:`)),

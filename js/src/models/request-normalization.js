@@ -33,7 +33,8 @@ const blockChars = 8192;
 /**
  * Finds the end of a block, from its minimum length on. It ends after a character that cannot be inside a word or a
  * time. It prefers a quote or backslash within 4096 characters. These are rare, so the later blocks stay the same when
- * an earlier part of the text changes its length a little.
+ * an earlier part of the text changes its length a little. Otherwise (the second alternative) it ends after the next
+ * quote, backslash, comma or slash, after a space behind a lowercase letter, or with the text.
  */
 const blockEnd = /[^"\\]{0,4096}["\\]|.*?(?:["\\,/]|[a-z] |$)/sy;
 

@@ -4,7 +4,7 @@
 //   - the "setup": the system prompt and the tools, which a clock or a deploy can change
 //
 // Every later run of the thread would then fail. So this file computes a digest of each, which is stored with the
-// thinking. `historyFor` compares the first with `isAsSigned`, and stale-thinking.js compares the second.
+// thinking. `historyFor` checks the messages with `isAsSigned`, and stale-thinking.js checks the setup.
 //
 // A scope is the agent, or the function of one step.
 import { canonicalJson } from "../json.js";

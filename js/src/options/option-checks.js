@@ -1,5 +1,6 @@
 // Checks the options that a program passes against the table in option-names.js. No other name is silently ignored: a
-// certain mistake is rejected, and any other unknown name gets a warning.
+// certain mistake is rejected, and any other unknown name gets a warning. The *owner* of an option is the function or
+// object that takes it, such as "ask".
 import { warnOnce } from "../warnings.js";
 import { warnOfValues } from "./value-warnings.js";
 import { adviceFor, optionIn } from "./option-mistakes.js";
@@ -7,8 +8,8 @@ import { optionNames } from "./option-names.js";
 /** @import { OptionsOwner } from "./option-names.js" */
 
 /**
- * Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of
- * `fetch`.
+ * Names that the table lacks, but that get no warning. `ask` passes `grammar` on to the cluster. And `connect` can be
+ * given the second argument of `fetch`.
  * @type {Partial<Record<OptionsOwner, string[]>>}
  */
 const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
@@ -51,7 +52,8 @@ export function warnOfOptions(name, [options], advice = "It ignores them") {
 export function rejectMistakes(owner, options) {
   for (const name of unknownIn(owner, options)) {
     const advice = adviceFor(owner, name);
-    // A program that also gives the right option has passed an object with further fields.
+    // `optionIn` is the option that was probably meant. If the program gives that one, too, the unknown name is no
+    // mistake for it, but just a further field of the object.
     if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
       throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
   }

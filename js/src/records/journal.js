@@ -34,13 +34,16 @@ export class Journal {
    * @type {Map<number, Finished>}
    */
   #referring = new Map();
-  /** The leases that `takeovers` does not count: those up to the last finished step, and one for each release since. */
+  /**
+   * The number of the run's leases that `takeovers` does not count: all leases up to the one that has finished the
+   * last step, and one more for each time that a host has released the run since then.
+   */
   #leasesWithoutTakeover = 1;
-  /** Whether the records were read, with all that a host needs to know about earlier runs. */
+  /** Whether the step records are read, including those of the earlier runs, if there are any. */
   #complete = false;
   /** Whether this host has seen the run's input, so that `resumes` is reliable. */
   #knowsInput;
-  /** How many serverless invocations have cut the run off since its last finished step. */
+  /** How often a serverless invocation has cut the run off and released it, since its last finished step. */
   cutOffs = 0;
   /** Whether the cluster has step records. */
   clusterHasRecords = false;
@@ -73,9 +76,9 @@ export class Journal {
    * @param {Nodes} nodes
    * @param {HeldRun} heldRun
    * @param {boolean} resumes whether the run resumes an interrupt, as far as the caller knows its input
-   * @param {boolean} [again] whether this host has stored records since it got the run, so that its claim is outdated
+   * @param {boolean} [isClaimOutdated] whether this host has stored records since it got the run
    */
-  constructor(nodes, heldRun, resumes, again) {
+  constructor(nodes, heldRun, resumes, isClaimOutdated) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
     /** Whether the run resumes an interrupt. */
@@ -83,8 +86,8 @@ export class Journal {
     // A claimed run (`served`) gets its input from the cluster, and a new run from its caller. After any other
     // takeover, only the RUN_STARTED in the log tells the input.
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
-    // A `blank` claim says that there are no records to read.
-    if (!again && heldRun.claim?.blank) {
+    // The claim is the node's response that gave this host the run. With `blank`, there were no records to read.
+    if (!isClaimOutdated && heldRun.claim?.blank) {
       this.clusterHasRecords = true;
       this.#complete = true;
     }
@@ -106,7 +109,7 @@ export class Journal {
     if (Array.isArray(usage)) this.usage = usageByModel([...this.usage, ...usage]);
   }
 
-  /** Reads the records, unless the cluster is too old to have any. */
+  /** Reads only the step records. Unlike `read`, it does not wait if the cluster is too old to have any. */
   async peek() {
     try {
       if (!this.#complete) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
@@ -123,6 +126,7 @@ export class Journal {
   async read() {
     for (let tries = 1; !this.#complete; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
+      // If the node has not listed the earlier runs, it is enough to know that there are none.
       this.#complete ||= await isFirstResume(this.#nodes, this.#heldRun);
       if (this.#complete) break;
       // This node has an older version, and does not know the steps of earlier runs. Try another node.
@@ -150,7 +154,8 @@ export class Journal {
    */
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#heldRun;
-    // A read-only check stops at `tail`, which can lie between a start record and its outcome.
+    // The node can join a start record and its outcome into one row. A replay that only reads must get them apart,
+    // because it stops at `tail`, which can lie between the two.
     const joined = !test?.onlyReads;
     const pages = [];
     /** @type {any} */
@@ -216,10 +221,12 @@ export class Journal {
    * @param {import("./step-record.js").Stored} outcome
    */
   #addOutcome(offset, { record, epoch }) {
+    // The outcome of a tool refers to one event, its TOOL_CALL_RESULT. Other outcomes give the number in `emitted`.
     const referredEvents = record.result ? 1 : (record.emitted ?? 0);
     for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
     if (record.interrupted) return;
     // The run has made progress, so the counts of takeovers and cut-offs start again.
+    // The epoch counts the run's leases, but the cluster can have added a multiple of `epochsPerCycle` to it.
     const leaseNumber = epoch % epochsPerCycle;
     this.#leasesWithoutTakeover = leaseNumber;
     this.cutOffs = 0;
@@ -231,7 +238,8 @@ export class Journal {
     const unended = new UnendedMessages();
     for (let from = 0; from < tail;) {
       const { events, next } = await this.#nodes.json(eventsPath(runId, from, tail), { signal, patienceMs: Infinity });
-      from = next ?? (events.at(-1)?.offset ?? from - 1) + 1; // an older node leaves nothing out
+      // An older node sends no `next`. It skips no events, so the next page begins after the last event.
+      from = next ?? (events.at(-1)?.offset ?? from - 1) + 1;
       for (const { offset, event } of events) {
         this.#addEvent(offset, event);
         unended.add(event);

@@ -1,15 +1,15 @@
-// After a takeover, a new host hands over stored results only when the agent has called the steps that came before them.
-// If the code has changed, such a call may never come. This file limits the wait: it fails the run with `steps_diverged`
-// if the agent needs much longer for a call than it did on an earlier host.
+// After a takeover, a new host hands over stored results only when the agent has called the steps that came before
+// them. If the code has changed, such a call may never come. This file limits the wait: it fails the run with
+// `steps_diverged` if the agent needs much longer to reach a call than it did on an earlier host.
 import { RunlogError } from "../errors.js";
 import { longestTimerMs } from "../platform/timers.js";
 
-/** How much longer than an earlier host this one may need for a call. */
+/** How much longer than an earlier host this one may need until it calls a step. */
 const graceMs = 10_000;
 /** The grace period in a test, which should fail quickly. */
 const testGraceMs = 2000;
 
-/** The time limit for the next recorded call of one scope. */
+/** The time limit until one scope (the agent, or the function of a step) calls its next recorded step. */
 export class MissingCallTimer {
   #halt;
   #test;
@@ -19,7 +19,8 @@ export class MissingCallTimer {
 
   /**
    * @param {AbortController} halt is aborted with the error when the time is over
-   * @param {import("../lease/held-run.js").Test | undefined} test
+   * @param {import("../lease/held-run.js").Test | undefined} test is set in a replay that only checks the agent's code.
+   *   Its `earlierMs` is an upper bound for the time that an earlier host has needed
    * @param {() => string} advice returns the last sentences of the error
    */
   constructor(halt, test, advice) {
@@ -46,7 +47,7 @@ export class MissingCallTimer {
     this.#timer = undefined;
   }
 
-  /** @param {number} earlierMs how long the earlier host has needed for the call */
+  /** @param {number} earlierMs how long the earlier host has needed until it called the step */
   #limitMs(earlierMs) {
     if (this.#test) return Math.min(earlierMs, this.#test.earlierMs) + testGraceMs;
     return Math.min(earlierMs + graceMs, longestTimerMs);

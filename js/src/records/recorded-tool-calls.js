@@ -1,11 +1,14 @@
-// A tool call and its result can be in different runs: one run asks for an approval, and the next one executes the tool.
-// A retry also inherits the calls of the failed runs. This file tracks which calls a run has made, and which results are
-// stored, so that a new host stores none of them twice.
+// A tool call and its result can be in different runs: one run asks for an approval, and the next one executes the
+// tool. A retry also inherits the calls of the failed runs. This file tracks which calls a run has made, and which
+// results are stored, so that a new host stores none of them twice.
 /** @import { Json } from "../types.js" */
 
 /** The tool calls of a run and of the runs that it retries. */
 export class RecordedToolCalls {
-  /** @type {Set<string>} */
+  /**
+   * The ids of all these calls.
+   * @type {Set<string>}
+   */
   ids = new Set();
   /**
    * The durable fetch and its tools keep this set current.
@@ -17,7 +20,10 @@ export class RecordedToolCalls {
    * @type {Map<string, Json>}
    */
   resultsForOtherRuns = new Map();
-  /** @type {Set<string>} */
+  /**
+   * The ids of the calls for which a retried run has stored a result.
+   * @type {Set<string>}
+   */
   #idsWithRetriedResult = new Set();
 
   /**

@@ -3,6 +3,9 @@
 // A record has the name of its step in one of the fields `begin`, `retry`, `step` and `cancelled` (step-record.js).
 // Steps can be nested, as in `order#1/charge#2`. The steps directly inside one step form a scope, whose prefix is
 // `order#1/`. Within each scope, a new host repeats the recorded order of calls and results.
+//
+// The retry of a failed run inherits that run's records, marked as `retried`. Those of steps that began after the
+// failure are also *optional*: the agent need not call these steps again, so they have no position in the order.
 import { unstoredCode } from "../steps/errors.js";
 import { attachEvents, nameIn, prefixOf, splitJoined } from "./step-record.js";
 /** @import { Clock } from "../types.js" */
@@ -66,7 +69,8 @@ export class StepHistory {
     const step = this.#stateOf(name);
     step.last = record;
     step.isCutOff = false;
-    if (!record.retried) step.failures++; // the retry of a run gives a step all its attempts again
+    // A `retry` record of a retried run does not count, so that the step gets all its attempts again.
+    if (!record.retried) step.failures++;
     this.#resetInside(name);
   }
 
@@ -80,6 +84,7 @@ export class StepHistory {
     const step = this.#stateOf(name);
     step.last = record;
     step.isCutOff = isStart; // until a later record ends the attempt
+    // The node can join an outcome with the start record directly before it. That outcome also counts as a start.
     if (isStart || joined) step.attempts++;
     if (!isStart) step.finished = record;
     if (optional) return;
@@ -161,7 +166,7 @@ export class StepHistory {
   }
 
   /**
-   * Reports whether an earlier host has called a step on the path that this host repeats.
+   * Reports whether an earlier host has called a step. Optional records do not count.
    * @param {string} name
    */
   wasCalled(name) {
@@ -206,8 +211,9 @@ export class StepHistory {
   }
 
   /**
-   * Returns a history with the records that came from an earlier run, and a fresh reading of this run's records.
-   * @param {StepHistory} newer
+   * Returns the history for the next attempt of a step, which must see the inner steps of the last attempt.
+   * It keeps the records that `continuing` has taken from an earlier run, and replaces all others.
+   * @param {StepHistory} newer this run's records, read from the log again
    */
   renewed(newer) {
     const history = new StepHistory();

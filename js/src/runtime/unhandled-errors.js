@@ -13,7 +13,7 @@ const runtime = /** @type {any} */ (globalThis);
  * The rejected promises that this module has handled. It also swallows their later `rejectionHandled` events.
  * @type {WeakSet<object>}
  */
-const hidden = new WeakSet();
+const handledRejections = new WeakSet();
 let installed = false;
 
 /**
@@ -49,7 +49,7 @@ export function containUnhandledErrors(run) {
     }
     if (name === "rejectionHandled") {
       const [promise] = details;
-      return hidden.has(promise) || callListeners();
+      return handledRejections.has(promise) || callListeners();
     }
     if (name === "uncaughtException") {
       const [error, origin] = details;
@@ -96,7 +96,7 @@ function onRejection(error, promise, callListeners) {
       error,
     );
   }
-  hidden.add(promise);
+  handledRejections.add(promise);
   return true;
 }
 
@@ -106,6 +106,7 @@ function onRejection(error, promise, callListeners) {
  * @param {unknown} error
  */
 function onRejectionInBun(error) {
+  // The count is 1 if this function is the only listener.
   if (!isPackageError(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
 }
 

@@ -14,8 +14,8 @@ export class ChildStep {
   #children;
 
   /**
-   * @param {Parts} parts
-   * @param {StoreOutcome} store
+   * @param {Parts} parts the objects that the steps of one run share
+   * @param {StoreOutcome} store stores the outcome of a step, and returns that record
    */
   constructor(parts, store) {
     this.#parts = parts;
@@ -33,11 +33,13 @@ export class ChildStep {
   async perform(task, options, idempotencyKey, startRecordStored) {
     const { heldRun, tenant, waits } = this.#parts;
     const creation = this.#create(task, options, idempotencyKey, startRecordStored);
-    // The child may have ended long ago, and must then win a race. So `look` holds back other waits meanwhile.
+    // After a takeover, the response may say that the child has ended long ago. It must then win a race, as in
+    // `Promise.race([call, sleep])`. So `look` keeps all other waits from ending until the response has come.
     const [created] = await waits.look(Promise.all([creation, startRecordStored]));
     if (options.defer) return this.#store(task, outcomeOfDefer(created));
 
     const knownEnd = created.ended ? endOf(created, heldRun.clock) : undefined;
+    // A known end only waits for its turn among other waits. An end that comes later brings the child's new state.
     const { child = created } = await waits.wait(task, { call: created.key }, knownEnd);
     return this.#store(task, outcomeOfCall(child, tenant));
   }
@@ -49,17 +51,20 @@ export class ChildStep {
    * @param {Promise<unknown> | undefined} startRecordStored
    */
   #create(task, options, idempotencyKey, startRecordStored) {
-    const mayCreate = this.#needsStartRecordFirst(task, options) && startRecordStored;
-    return Promise.all([idempotencyKey, mayCreate, this.#needLevel(options)]).then(([key]) => {
+    const startRecordIfNeeded = this.#needsStartRecordFirst(task, options) && startRecordStored;
+    return Promise.all([idempotencyKey, startRecordIfNeeded, this.#needLevel(options)]).then(([key]) => {
       task.scope.throwIfStopped();
       return this.#children.start(key, options);
     });
   }
 
   /**
-   * A deferred child can usually be created before the step's start record is stored: it does nothing yet, and a new
-   * host computes the same idempotency key. But if this run may be resuming an interrupt, a later run that resumes it
-   * again needs the record to find that key. And the log may reject the record of a very long name.
+   * Reports whether the step's start record must be stored before the child is created. For `call`, it always must. A
+   * deferred child does nothing yet, and a new host computes the same idempotency key. So it waits only in two cases:
+   *
+   *   - This run may be resuming an interrupt. If it fails, another run can resume the same interrupt. That run needs
+   *     the record to find the key, or it would create a second child.
+   *   - The step's name is so long that the log may reject the record.
    * @param {Task} task
    * @param {ChildOptions} options
    */
@@ -68,7 +73,7 @@ export class ChildStep {
   }
 
   /**
-   * Rejects if the cluster is too old for an option of a child.
+   * Rejects if the cluster is too old for an option of a child. It waits out an outage without a limit (`Infinity`).
    * @param {ChildOptions} options
    */
   #needLevel({ defer, timeoutMs, metadata }) {

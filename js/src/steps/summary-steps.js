@@ -15,10 +15,11 @@ const prefix = "%summary#";
 export const isOfSummary = (name) => name.startsWith(prefix);
 
 /**
- * Replays the summary steps of earlier hosts, writes the summaries that are due, and returns the short conversation.
+ * Replays the summary steps of earlier hosts, and writes the summaries that are due. It returns the short conversation:
+ * the messages, with a summary instead of the older ones.
  * @param {Parts} parts of a run whose steps are ready
  * @param {Summarize} options
- * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
+ * @param {Json[]} [claimed] the short conversation, if the node has sent it along with the run. No summary is due then
  */
 export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars, keepChars, write }, claimed) {
   const scope = steps.scope();
@@ -51,7 +52,10 @@ export async function summarize({ steps, nodes, heldRun, journal }, { aboveChars
   }
 }
 
-/** @param {{ begin?: string, step?: string }} record a start record, an outcome, or a record of no step */
+/**
+ * Returns the name of a record's step. For a record of no step, it returns `[]`, which `flatMap` drops.
+ * @param {{ begin?: string, step?: string }} record a start record has the name in `begin`, and an outcome in `step`
+ */
 const stepNameIn = ({ begin, step }) => begin ?? step ?? [];
 
 /**

@@ -46,6 +46,7 @@ export async function reportOf(trial, runs) {
   const storedRuns = await Promise.all(runs.map((run) => readRun(trial, run)));
   const toolCalls = storedRuns.flatMap(({ messages }) => messages.flatMap(({ toolCalls }) => toolCalls ?? []));
   const calls = new Map(toolCalls.map((call) => [call.id, call.function]));
+  // Each host has a probe for each of its runs, which has collected the idempotency keys of the steps.
   const stepKeys = hosts.flatMap(({ probes }) => [...probes.values()].flatMap(({ keys }) => keys));
   const withoutIds = masking([...calls.keys(), ...storedRuns.flatMap(idsIn), ...stepKeys]);
   const reports = storedRuns.map((stored) => withoutIds(runReportOf(stored, trial, runs, calls)));
@@ -78,6 +79,7 @@ async function readRun({ log, seen }, listed) {
     run,
     messages,
     interrupts,
+    // `seen` has what the log does not show about a run: its agent's input, result and error.
     result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined,
   };
 }
@@ -140,6 +142,7 @@ function compareRuns(a, b) {
  */
 function nameOf(trial, run, runs) {
   const thread = runs.filter(({ threadId }) => threadId === run.threadId);
+  // Each decision on an interrupt begins a new run in the thread. So a run's index is the number of decisions so far.
   const decisions = thread.findIndex(({ runId }) => runId === run.runId);
   const after = decisions > 0 ? ` after decision ${decisions}` : "";
   if (run.threadId === trial.threadId) return after && `the run${after}`;

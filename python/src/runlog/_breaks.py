@@ -19,11 +19,13 @@ class StreamEndedEarly(ConnectionError):
 def is_broken_stream(error: BaseException, *, has_begun: bool) -> bool:
     """Reports whether a stream may have failed after the provider had accepted its request.
 
-    The same request without a stream can then succeed, or it fails as it does without runlog.
+    The caller can then repeat the request without a stream. That succeeds, or fails as it would without runlog.
 
-    The clients of OpenAI and Anthropic raise the same errors for a stream and for a request without a response, which
-    they have already retried. A reset always counts, because a model can think for long before its first event. A
-    timeout counts only if the stream `has_begun`, because the caller would wait twice for a provider that is down.
+    Before the stream `has_begun`, the error alone does not tell: the clients of OpenAI and Anthropic raise the same
+    errors for a broken stream as for a request that got no response, which they have already retried. In that case:
+
+    - A connection that was reset counts as broken, because a model can think for long before its first event.
+    - A timeout does not count, because the caller would wait twice for a provider that is down.
     """
     causes = _with_causes(error)
     names = {kind.__name__ for cause in causes for kind in type(cause).__mro__}
@@ -45,6 +47,7 @@ def _with_causes(error: BaseException) -> list[BaseException]:
 def _is_inside_stream(error: BaseException) -> bool:
     if isinstance(error, StreamEndedEarly | json.JSONDecodeError):  # the last line can be cut off
         return True
-    # An error event has no status with the client of OpenAI. With those of Anthropic and Google, the response has 200.
+    # The provider has sent an error event in the stream. OpenAI's client then raises a bare APIError, without a status.
+    # The errors of Anthropic's and Google's clients have the status of the response, which was 200.
     is_of_openai = type(error).__name__ == "APIError" and type(error).__module__.partition(".")[0] == "openai"
     return is_of_openai or getattr(getattr(error, "response", error), "status_code", None) == 200

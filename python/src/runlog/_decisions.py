@@ -1,5 +1,9 @@
 """Reads the decisions with which a run resumes interrupts, and the tool calls that they are about.
 
+A run can end with an interrupt, such as a request to approve a tool call. A later run brings the decision in the
+`resume` of its input. The *branch* of a run is the chain of runs that leads up to it. If the user edits a message, a
+new branch begins, which lacks the runs of the replaced turns.
+
 An approver sees a call as the interrupted run has stored it. Later runs can change or replace it in the conversation.
 """
 
@@ -24,7 +28,7 @@ class Decision:
     entry: JsonObject
     """The interrupt as the thread lists it. It is empty if the interrupted run was deleted."""
     is_in_branch: bool
-    """Whether this run follows the interrupted run."""
+    """Whether the interrupted run is in the branch of this run."""
 
     @property
     def interrupt(self) -> JsonObject:
@@ -43,14 +47,19 @@ class Decision:
 
     @property
     def approves_replaced(self) -> bool:
-        """Whether it approves a call of another branch. That must not run, as its replacement can be approved, too."""
+        """Whether it approves a tool call outside this run's branch, for example of a turn that the user has edited.
+
+        That call must not run, because the call that replaces it can be approved, too. If the interrupted run was
+        deleted (`entry` is empty), the interrupt is assumed to be about a call.
+        """
         return self.approves and not self.is_in_branch and bool(self.call_id or not self.entry)
 
 
 async def read_decisions(execution: Execution) -> tuple[list[Decision], list[JsonObject]]:
-    """Returns the decisions of a run, and all interrupts of the runs that it follows."""
+    """Returns the decisions of a run, and all interrupts of the earlier runs in its branch."""
     held_run, journal, branch = execution.held_run, execution.journal, execution.branch
-    # The execution lacks the ids of the branch's runs in a retry, and if the agent reads its conversation itself.
+    # Read the ids of the branch's runs, unless `execution.branch` has the right ones. It does not in the retry of a
+    # failed run, or if the agent reads its conversation itself.
     if held_run.is_retry or "runIds" not in branch:
         branch = await read_branch(
             execution.nodes, held_run.first_run_id, messages=0, retry_timeout=held_run.retry_timeout
@@ -106,6 +115,6 @@ def outdated_error(interrupt_id: str) -> RunlogError:
 
 
 def skipped_call_error(interrupt_id: str, advice: str) -> RunlogError:
-    """Returns the error for an approval that the host's code does not bring to its tool."""
+    """Returns the error for an approved call that was not executed, as when the code invokes another agent."""
     remedy = f"{advice} Then approve the interrupt {interrupt_id} again, or cancel it."
     return RunlogError("approved_call_skipped", f"The approved call has not run. {remedy}")

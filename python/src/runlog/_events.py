@@ -9,12 +9,15 @@ WITHDRAWN = {"runlog.withdrawn": True}
 """The metadata of an END event that removes its message or call from the transcript."""
 
 UNSET = "runlog.unset"
-"""In the metadata of a run or of RUN_FINISHED: the fields of its typed input or result that were not set."""
+"""The metadata field that lists the fields of a pydantic model that were not set, and so only have their defaults.
+
+It is in the metadata of a run for its input, and in that of RUN_FINISHED for its result.
+"""
 NEEDS = "runlog.needs"
 """The field of an interrupt's metadata with the permission that a decision needs."""
 
 SUMMARY = "runlog.summary"
-"""The type of the activity with a summary, and the field of the metadata that marks it in a short conversation."""
+"""The `activityType` of a summary of older messages. Also the metadata field of the message that replaces them."""
 EXPECTS = "runlog.expects"
 """The field of an interrupt's metadata with the form that a decision must have."""
 
@@ -137,5 +140,5 @@ def text_start(message_id: str) -> JsonObject:
 
 
 def withdrawal_events(message_id: str) -> list[JsonObject]:
-    """Returns the events that withdraw a text of this run after its end."""
+    """Returns the events that withdraw a text of this run after its end. Only an END can, so the text starts again."""
     return [text_start(message_id), {"type": "TEXT_MESSAGE_END", "messageId": message_id, "metadata": WITHDRAWN}]

@@ -1,7 +1,11 @@
 """What the model calls of earlier runs have shown about one attachment of a conversation.
 
-`_rejected_attachment_detection.py` fills in this state, run by run. If an attachment has a `rejection` in the end, a
-placeholder replaces it in the next prompt.
+A provider that cannot read an attachment rejects the whole prompt, often without saying why. Such a rejection *counts
+against* the attachments that are its most likely cause. After enough of them, an attachment gets a `rejection`, and a
+placeholder replaces it in the next prompt. That guess can be wrong. So unless it is certain, the attachment is later
+sent once more, as its *last try*.
+
+`_rejected_attachment_detection.py` has the rules, and fills in this state run by run.
 """
 
 import re
@@ -20,7 +24,7 @@ class Rejection:
     turn: int
     """The index of the user message whose run was rejected."""
     is_final: bool
-    """Whether the attachment gets no last try."""
+    """Whether the placeholder stays for good. Otherwise the attachment gets a last try."""
     successes: int = 0
     """How many runs have succeeded with the placeholder."""
 
@@ -32,6 +36,7 @@ class Attachment:
     index: int
     """The index of its message in the conversation."""
     part: JsonObject
+    """Its content part in that message."""
     name: str
     """A digest of its content."""
     sent_as: str = ""
@@ -39,9 +44,11 @@ class Attachment:
     failures: int = 0
     """How many rejected prompts count against it."""
     has_succeeded_with_any_model: bool = False
+    """Whether a prompt with it has succeeded, also with another model."""
     has_succeeded_with_model: bool = False
+    """Whether a prompt with it has succeeded with the model."""
     is_accepted: bool = False
-    """Whether a run has succeeded with it, and had no rejection that counts against it."""
+    """Whether a run has succeeded with it, and had no rejection that counts against it. It is then less suspect."""
     is_last_try: bool = False
     """Whether it is back after a rejection. The next rejection is then final."""
     was_rejected: bool = False
@@ -64,7 +71,7 @@ class Attachment:
         return any(not re.match(r"\w", rest, re.A) for rest in texts_after_link)
 
     def reject(self, reason: str, turn: int, *, is_certain: bool) -> None:
-        """Has a placeholder replace it."""
+        """Makes a placeholder replace the attachment."""
         self.rejection = Rejection(reason, turn, is_final=self.is_last_try or is_certain)
         self.was_rejected = True
 

@@ -21,7 +21,7 @@ _SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. A 413 for a smalle
 
 
 class ProxyResponseStreak:
-    """Counts the proxy responses that one request gets in a row, with a status that suggests no passing fault."""
+    """Counts the proxy responses that one request gets in a row. A status that suggests a passing fault resets it."""
 
     def __init__(self) -> None:
         self.count = 0
@@ -57,6 +57,7 @@ class RejectionDetector:
         """Records that runlog has carried out a request. Any thread may call this."""
         self.has_reached_node = True
         now = time.monotonic()
+        # After a long pause, `_time_of_successes` is 0, so a new series begins now.
         self._first_success_at, self._last_success_at = now - self._time_of_successes(), now
 
     def error_of(self, response: Response, body: bytes, streak: ProxyResponseStreak, size: int = 0) -> RunlogError:
@@ -78,7 +79,10 @@ class RejectionDetector:
         return failure
 
     def rejection(self, status: int, streak: ProxyResponseStreak, size: int, *, polls: bool) -> RunlogError | None:
-        """Returns an error if a proxy rejects a request of this size for good."""
+        """Returns an error if a proxy rejects a request of this size for good.
+
+        `polls` says that the request is a long poll. Such a request never counts as blocked by a firewall.
+        """
         if streak.count < self._address_count:  # another address may still pass the request on
             return None
         if _is_over_limit(status, size):

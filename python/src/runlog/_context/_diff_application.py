@@ -2,6 +2,9 @@
 
 The changes come from `_snapshot_diff.py`, on the host that has run the tool (the "writer"). Each has an action, the
 path from the root object to a part, and for "set" the new value. The "holder" is the object that contains that part.
+
+The actions are "set", "remove", and "last", which moves a key to the end of its dict. A `Key` is the pair of a part's
+kind and its name, such as `("attribute", "total")`.
 """
 
 from typing import Any

@@ -42,6 +42,7 @@ TEXT_CODECS: dict[type, TextCodec] = {
         lambda text: datetime.timedelta(microseconds=int(text)),
     ),
     zoneinfo.ZoneInfo: TextCodec(str, zoneinfo.ZoneInfo),
+    # Only NaN and the infinities use the codec of `float`. JSON has all other floats.
     **{cls: TextCodec(str, cls) for cls in (float, complex, decimal.Decimal, fractions.Fraction, uuid.UUID)},
     **{cls: TextCodec(str, cls) for cls in (type(pathlib.Path()), pathlib.PurePosixPath, pathlib.PureWindowsPath)},
 }

@@ -9,9 +9,10 @@ from .._errors import RunlogError
 # The node's limits for one append: its events, their nesting, its largest event, and all others together.
 MAX_EVENTS = 1000
 _MAX_DEPTH = 256
-MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
+MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)  # 16 MiB, and 3 KiB for the ids of a tool result of that size
 _MAX_OTHER_BYTES = 1 << 20
 
+# The limits for a shared append: for one event, and for all together. A larger event gets an append of its own.
 MAX_SHARED_EVENT_BYTES = 16_000
 _MAX_SHARED_APPEND_BYTES = 900_000  # proxies often take at most 1 MB
 

@@ -26,26 +26,27 @@ from .._errors import (
 from .._events import INTERRUPTED, TIMED_OUT
 from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
-_MAX_BY = 100  # the most step names in the field `by`, which lists the failed steps that have caused a failure
+_MAX_NAMES_IN_BY = 100  # the most step names in the field `by`, which lists the failed steps that have caused a failure
 
-# The names of the hidden attributes.
+# The tags, which are the names of the hidden attributes.
 # On any exception with which a step has failed: the tuple (run id, step name).
-_STEP = "_runlog_step"
+_STEP_TAG = "_runlog_step"
 # On a StepFailed: a dict with the `cause`, `code` and `runId` of the step's record.
-_STORED = "_runlog_stored"
+_STORED_TAG = "_runlog_stored"
 # On a StepFailed and on its `__cause__`: the `code` and `message` of a PublicError in the stored cause, or None.
-_PUBLIC = "_runlog_public"
+_PUBLIC_TAG = "_runlog_public"
 
 
 def attempt_fields(error: BaseException) -> JsonObject:
     """Returns what the record of any failed attempt says about its exception."""
+    # For an exception that only wraps the one of the user's code, `original_of` returns the wrapped one.
     return {"error": describe(error), "stack": _stack_of(original_of(error))}
 
 
 def error_fields(error: BaseException, run_id: str) -> JsonObject:
     """Returns what the record of a failed step says about its exception."""
     # The error of an inner step passes its stored cause on. Any other exception is encoded now.
-    stored: JsonObject = vars(error).get(_STORED) or {"cause": cause_of(error)}
+    stored: JsonObject = vars(error).get(_STORED_TAG) or {"cause": cause_of(error)}
     return {
         **attempt_fields(error),
         **stored,
@@ -100,7 +101,7 @@ def public_in(error: BaseException) -> JsonObject | None:
     A `__context__` does not count, because the program has handled that error.
     """
     for linked in _tree_of(error, with_contexts=False):
-        if stored := vars(linked).get(_PUBLIC):
+        if stored := vars(linked).get(_PUBLIC_TAG):
             return dict(stored)
         # A PublicError whose constructor has not run can lack these attributes.
         if isinstance(linked, PublicError) and {"code", "message"} <= vars(linked).keys():
@@ -134,28 +135,28 @@ def error_of(record: JsonObject, run_id: str, raised: BaseException | None = Non
         cause = cause_of(error)
     else:
         error, cause = StepFailed(record["error"]), _stored_cause(record)
-        if raised is not None and _STORED in vars(raised):  # it is the error of an inner step
+        if raised is not None and _STORED_TAG in vars(raised):  # it is the error of an inner step
             raised = raised.__cause__ or raised
         error.__cause__ = exception_of(cause) if raised is None else original_of(raised)
         mark_failed_step(error.__cause__, run_id, name)
-        vars(error)[_PUBLIC] = vars(error.__cause__)[_PUBLIC] = cause.get("public")
+        vars(error)[_PUBLIC_TAG] = vars(error.__cause__)[_PUBLIC_TAG] = cause.get("public")
 
     # Set the public attributes, and the tags for the records of outer steps and of the run.
     error.cause = Cause(cause["name"], cause["message"], cause.get("code"), cause.get("status"))
     error.code, error.run_id = stored.get("code"), stored.get("runId")
-    vars(error)[_STORED] = {"cause": cause, **stored}
+    vars(error)[_STORED_TAG] = {"cause": cause, **stored}
     mark_failed_step(error, run_id, name)
     return error
 
 
 def mark_failed_step(error: BaseException, run_id: str, name: str) -> None:
     """Marks an exception as the failure of a step. A retry of the run must know which steps have ended its agent."""
-    vars(error)[_STEP] = run_id, name
+    vars(error)[_STEP_TAG] = run_id, name
 
 
 def has_failed_a_step(error: BaseException) -> bool:
     """Returns whether a step has failed with an exception."""
-    return _STEP in vars(error)
+    return _STEP_TAG in vars(error)
 
 
 def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
@@ -168,7 +169,7 @@ def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
 
 def _cause_of_step_in(error: BaseException) -> JsonObject | None:
     """Returns the stored cause of the first failed step in an exception's chain."""
-    return next((vars(linked)[_STORED]["cause"] for linked in _tree_of(error) if _STORED in vars(linked)), None)
+    return next((vars(linked)[_STORED_TAG]["cause"] for linked in _tree_of(error) if _STORED_TAG in vars(linked)), None)
 
 
 def _stored_cause(record: JsonObject) -> JsonObject:
@@ -183,8 +184,8 @@ def _stored_cause(record: JsonObject) -> JsonObject:
 
 def _by_field(error: BaseException, run_id: str) -> JsonObject:
     """Returns the field `by`: the steps of this run whose failures have led to an exception."""
-    steps = (vars(linked)[_STEP] for linked in _tree_of(error) if _STEP in vars(linked))
-    names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_BY]
+    steps = (vars(linked)[_STEP_TAG] for linked in _tree_of(error) if _STEP_TAG in vars(linked))
+    names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_NAMES_IN_BY]
     return {"by": names} if names else {}
 
 
@@ -193,7 +194,7 @@ def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[Ba
     found, seen = [error], {id(error)}
     for linked in found:
         yield linked
-        if _STEP in vars(linked):
+        if _STEP_TAG in vars(linked):
             continue
         context = linked.__context__ if with_contexts else None
         for next_error in (*exceptions_in(linked), linked.__cause__, context):

@@ -27,7 +27,10 @@ _SECRET_NAME = re.compile("auth|secret|password|credential|header|cookie|mcp|(?:
 
 
 def instructions_record(step: str, request: JsonObject, stored: set[str]) -> JsonObject:
-    """Returns the step record for a request. It has only the digest if that is among the `stored` ones of the run."""
+    """Returns the step record for a request, and adds the digest of its instructions to `stored`.
+
+    `stored` has the digests of the instructions that the run has stored. For those, the record has only the digest.
+    """
     instructions = _instructions_in(request)
     digest = hashlib.sha256(json.dumps(instructions).encode()).hexdigest()[:32]
     is_new = digest not in stored
@@ -74,7 +77,10 @@ def _texts_in(value: object) -> list[str]:
 
 
 def _names_of(tool: JsonObject) -> list[object]:
-    """Returns the names in one entry of `tools`. A provider's built-in tool has only a type, or only one field."""
+    """Returns the names in one entry of `tools`.
+
+    A provider's built-in tool may have no name. Its type counts instead, or else its key, as in `{"googleSearch": {}}`.
+    """
     # Gemini lists several functions in one entry.
     if inner := dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
         return [function.get("name") for function in inner]

@@ -12,7 +12,9 @@ T = TypeVar("T")
 
 
 async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
-    """Finishes work even if the caller is cancelled meanwhile. It then calls `hurry`, and raises the cancel at the end.
+    """Finishes work even if the caller is cancelled meanwhile, and raises that cancel at the end.
+
+    After a cancel, it calls `hurry`, with which the caller can make the work end sooner.
 
     A caller can be cancelled twice, for example when asyncio.run and `serve` both end.
     """

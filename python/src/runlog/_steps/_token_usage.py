@@ -15,8 +15,9 @@ async def spent_so_far(execution: Execution) -> UsageSoFar:
     The cluster's counts for the run itself can be behind, because a LangGraph graph stores its tokens later.
     """
     await execution.levels.require(LEVEL_11_JOBS, "run.usage", retry_timeout=execution.held_run.retry_timeout)
-    family = await execution.nodes.read(run_path(execution.held_run.run_id, "/usage"), retry_timeout=math.inf)
-    counts = [*usage_field(execution.journal.usage, execution.notes).get("usage", []), family["endedChildren"]]
+    cluster_counts = await execution.nodes.read(run_path(execution.held_run.run_id, "/usage"), retry_timeout=math.inf)
+    own_counts = usage_field(execution.journal.usage, execution.notes).get("usage", [])  # one entry for each model
+    counts = [*own_counts, cluster_counts["endedChildren"]]
     input, output, cached = (
         sum(one.get(kind, 0) for one in counts) for kind in ("inputTokens", "outputTokens", "cachedInputTokens")
     )

@@ -20,8 +20,11 @@ class WaitStepCall(StepCall):
     """One call of a step that waits. `until` is its deadline, if it has one."""
 
     def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
+        """`escaped` is the step's name, with `%`, `/` and `#` percent-encoded."""
         super().__init__(execution, escaped)
         self._until = until
+        # The steps and the parts of a framework, such as graph nodes, inside which this step is called. They decide
+        # whether the host may release the run during the wait.
         self._surroundings = surroundings_of_caller(execution.scopes, execution.drain_gate)
 
     @abstractmethod
@@ -29,8 +32,10 @@ class WaitStepCall(StepCall):
         """Waits, and returns the step's record when it is stored."""
 
     async def _produce(self, begin: JsonObject) -> Any:
+        """Begins or continues the wait, and returns the step's result. `StepCall` calls it if no outcome is stored."""
         await self.execution.wait_until_step_may_begin()
-        # Inside a framework, steps are matched by name. So the agent's replay order must not wait for this step.
+        # A new host expects the agent's own steps in their recorded order. But a step that a framework calls is found
+        # by its name alone. So if this is such a step, remove it from that order, or the replay would wait for it.
         self.execution.scopes.leave_to_framework(self.name)
         if earlier_begin := self.execution.journal.begin_records.get(self.name):
             self._until = earlier_begin.get("until", self._until)
@@ -40,6 +45,7 @@ class WaitStepCall(StepCall):
             record = await self._wait()
         except (RunlogError, ValueError) as error:  # for example, the log does not take the value
             record = await self._store(error=describe(error), cause=cause_of(error))
+        # This returns the record's value or raises its error, when the replay order gives this step its turn.
         return await self._hand_over(record)
 
     async def _store_begin(self, begin: JsonObject) -> None:

@@ -7,7 +7,8 @@ chat in the old checkpointer.
 For example, `stored` is `Q1 A1 Q2 A2`, and `logged` is `Q1 A1` followed by a new user message. The user has then edited
 `Q2`. The *cut*, the position of the first replaced message, is at `Q2`, and the graph continues after one old turn.
 
-In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
+The old chat can lack its beginning, if the checkpointer no longer has the first checkpoint. `OldTurns.is_complete` is
+false then. In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
 from collections.abc import Sequence
@@ -78,6 +79,7 @@ def _cuts_after_matches(old: OldTurns, end: int, logged: list[ChatMessage]) -> _
     stored = old.messages[:end]
     cuts = {_next_user_input(stored, match.stored): match.logged for match in _matches(stored, logged, old.is_complete)}
     replaces_old_message = end < len(old.messages)
+    # If the new message has the id of an old one, the cut is there, unless the matches point only to other positions.
     if replaces_old_message and (end in cuts or not cuts):
         return {end: cuts.get(end, 0)}
     return cuts
@@ -90,6 +92,7 @@ def _cuts_without_match(old: OldTurns, end: int, logged: list[ChatMessage], firs
     import, keep the whole old chat.
     """
     has_replied_turn = any(first.is_user_input and not second.is_user_input for first, second in pairwise(logged))
+    # The log has a turn with a reply that matches nothing. It may be an import from the lost beginning of the old chat.
     if end > 0 and not old.is_complete and has_replied_turn:
         raise _error(_UNCLEAR)
     return dict.fromkeys(_import_starts(old, chat_messages_in(first_input[:-1])) or [end], 0)
@@ -100,9 +103,11 @@ def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Over
 
     The graph gets the other user messages of that turn again.
     """
+    # `old.ends` has one checkpoint for each turn, so a cut at the end keeps all turns.
     turns = old.messages[cut].turn if cut < len(old.messages) else len(old.ends)
     # These messages are before the cut, but in its turn. A state exists only for the end of a whole turn.
     undone = [message for message in old.messages[:cut] if message.turn == turns]
+    # There is no state to continue from in the middle of a turn's replies, or before the oldest surviving turn.
     if any(message.role == "assistant" for message in undone) or not (turns or old.is_complete):
         raise _error(_NO_STATE)
     return Overlap(turns, _ids_without_end(covered, undone))
@@ -133,8 +138,11 @@ def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: 
     """Returns the matches that prove an import. A user message alone does not: "yes" can recur in a new turn."""
     if found := _by_ids(stored, logged):
         return found
+    # Without shared ids, a match must contain a reply, or reach the end of the old chat.
     found = [match for match in _by_texts(stored, logged) if match.has_reply or match.stored == len(stored)]
-    for match in found:  # different user messages can have the same reply
+    for match in found:
+        # Different user messages can have the same reply. So a match of replies alone is trusted only if it is in the
+        # last turn of a complete old chat.
         if not match.has_user_input and (not is_complete or _next_user_input(stored, match.stored) < len(stored)):
             raise _error(_UNCLEAR)
     return found

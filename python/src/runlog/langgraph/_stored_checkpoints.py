@@ -16,7 +16,7 @@ from ._state_store import StateStore
 
 
 class StoredCheckpoints:
-    """A read-only view of the checkpoints of a run's branch."""
+    """A read-only view of the checkpoints that this run and the runs before it in its branch have stored."""
 
     def __init__(self, store: StateStore, load: Callable[[StoredValue], Any]) -> None:
         self._store, self._load = store, load
@@ -36,7 +36,11 @@ class StoredCheckpoints:
         )
 
     def select(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
-        """Yields the thread, the namespace and the id of each checkpoint that `alist` selects, the newest first."""
+        """Yields the thread, the namespace and the id of each matching checkpoint, the newest of each graph first.
+
+        It serves the checkpointer's method `alist`. `wanted` is the `configurable` of a config: its `thread_id`,
+        `checkpoint_ns` and `checkpoint_id` are optional filters. `before` is the id at which the list is cut off.
+        """
         for (thread, namespace), checkpoints in [*self._store.state.checkpoints.items()]:
             if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
                 continue
@@ -54,6 +58,7 @@ class StoredCheckpoints:
             if stored_thread != thread or not id:
                 continue
             _, metadata = self._load(state.checkpoints[thread, namespace][id].body)
+            # `parents` maps the namespace of each outer graph to the checkpoint from which it has called this graph.
             parents = metadata.get("parents") or {}
             if parents.items() <= newest.items():  # it was called from the newest checkpoint of each outer graph
                 newest[namespace] = id
@@ -74,6 +79,7 @@ class StoredCheckpoints:
                 if not outer:
                     return True
                 _, outer_metadata = self._load(outer.body)
+                # The source is "input" for a new input, "loop" after a superstep, and "update" after `update_state`.
                 if outer_metadata["source"] in ("input", "loop"):
                     return True
         return False
@@ -81,8 +87,9 @@ class StoredCheckpoints:
     def without_new_decisions(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
         """Yields the pending writes, with only the resume values that each node had used at its last interrupt.
 
-        LangGraph keeps the newest resume value of a node that fails. The node gets that value again from the run, and
-        would use it for two interrupts.
+        A resume value is a person's decision, which `interrupt()` returns. LangGraph stores those of a node as a write
+        to the channel RESUME. Suppose that a node gets a new decision, and then fails. LangGraph keeps that decision,
+        but the node also gets it from the run again. So it would use one decision for two interrupts.
         """
         resume_values = self._store.state.node_resume_values
         for task_id, channel, value in writes:
@@ -103,6 +110,7 @@ class StoredCheckpoints:
     def _metadata_of_run(self, namespace: str) -> Iterator[CheckpointMetadata]:
         """Yields the metadata of the checkpoints that this run has stored for a graph, the newest first."""
         held_run = self._store.execution.held_run
+        # A change is a list of stored operations on the graph's state. See `_record_format.py`.
         for change in reversed(self._store.history.changes):
             if change.run_id != held_run.run_id:
                 continue

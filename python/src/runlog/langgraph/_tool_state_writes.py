@@ -22,8 +22,8 @@ def watch_writes(config: RunnableConfig) -> Writes:
     send, recorded = writer_in(config), Writes()
 
     def write(writes: Writes) -> None:
-        # Drop writes to RESUME. With them, `interrupt()` would save the resume values of this tool call for the whole
-        # node, and the node's next interrupt would get one of these values.
+        # `interrupt()` writes the decisions that it has returned to the channel RESUME. Drop these writes. LangGraph
+        # would save them for the whole node, and the node's next interrupt would get a decision of this tool call.
         without_resume = [pair for pair in writes if pair[0] != RESUME]
         recorded.extend(without_resume)
         send(without_resume)
@@ -45,7 +45,10 @@ def replay(stored: Any, config: RunnableConfig) -> Any:
 
 
 def writes_in(stored: Any) -> Writes:
-    """Returns all that a stored result writes to its graph."""
+    """Returns all that a stored result writes to its graph.
+
+    A tool returns messages or Commands. A Command with a `graph` updates the parent graph, so it does not count.
+    """
     result, writes = _split(stored)
     for part in result if isinstance(result, list) else [result]:
         if not isinstance(part, Command):

@@ -60,7 +60,7 @@ def with_whole_values(channels: Mapping[str, Channel]) -> dict[str, Channel]:
 
 
 def stores_its_value(channel: object) -> bool:
-    """Reports whether the checkpoints have the very value that a channel gives to its nodes."""
+    """Reports whether a channel is of a kind whose checkpoints have exactly the value that the nodes read."""
     return isinstance(channel, BinaryOperatorAggregate | LastValue) or _is_partial(channel)
 
 

@@ -56,6 +56,7 @@ class AnthropicFormat(ApiFormat):
                 yield UserMessage(texts_of(message.get("content")))
 
     def previous_reply_ids(self) -> list[str]:
+        # With the field `thread`, a request continues a conversation that Anthropic keeps. It is no thread of runlog.
         return [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
 
     def read_frame(self, frame: JsonObject) -> None:
@@ -135,6 +136,7 @@ class AnthropicFormat(ApiFormat):
         if kind in ("text", "text_delta"):
             self.live_events.text(block_or_delta.get("text"))
         elif is_built_in_tool_call(block_or_delta):
+            # The events of this call are written later, with the step record. This keeps its position in the text.
             self.live_events.reserve_tool_position()
         elif kind in ("thinking", "thinking_delta", "signature_delta", "redacted_thinking"):
             self.live_events.reasoning(block_or_delta.get("thinking"), part=index)

@@ -20,16 +20,17 @@ _OFFSET_STEP = "history:results"
 
 
 async def store_denials(execution: Execution) -> JsonObject | None:
-    """Stores the denials, and returns `{"runId", "at"}`.
+    """Stores the denials. Returns where the log of this run ends after that, as `{"runId": ..., "at": offset}`.
 
-    That is the offset up to which a prompt includes the results that this run has given to earlier tool calls. It is
-    None if there can be no such results.
+    This run can give results to the tool calls of earlier runs: denials, and the results of approved tools. The prompt
+    must include those that are stored before the offset. The function returns None if there can be no such results.
     """
     calls = await execution.singleton(EarlierCalls).all()
     for call in calls:
         # A tool that has begun may have had its effect, so its step gives the result instead.
         if call.is_denied and not call.has_begun:
             await _store_denial(execution, call.id)
+    # A call `is_due` if this run is expected to execute it: it is in the last reply, or the run resumes an interrupt.
     if not any(call.is_due or call.has_begun for call in calls):
         return None
 
@@ -45,8 +46,10 @@ async def store_denials(execution: Execution) -> JsonObject | None:
 
 async def _store_denial(execution: Execution, call_id: str) -> None:
     denial_step = f"denial:{call_id}"
+    # An earlier host has got to the offset step without storing this denial. It had an older version, which did not
+    # treat the decision as a denial. The replay must do the same.
     if has_begun_in_any_scope(execution, _OFFSET_STEP) and not has_begun_in_any_scope(execution, denial_step):
-        return  # this replays a host with an older version, which did not treat the decision as a denial
+        return
 
     async def deny(step: Step) -> None:
         # Skip the denial if this run has already published something for the tool call, or has begun its tool.

@@ -23,6 +23,7 @@ def extras_in(response: JsonObject) -> Iterator[ReplyExtra]:
         if is_built_in_tool_call(item):
             yield from _extras_of_tool_call(item)
         elif str(kind).endswith("_output"):
+            # This item is the result of a call in another item, which has the same `call_id`.
             yield ReplyExtra(item.get("call_id"), result=without(item, *_BOOKKEEPING_FIELDS))
         elif kind == "message":
             yield from _extras_of_message(item)
@@ -50,6 +51,7 @@ def _extras_of_tool_call(item: JsonObject) -> list[ReplyExtra]:
     """Returns a built-in tool call with its result, and the file if the tool has generated an image."""
     kind = str(item.get("type"))
     call = _call_without_result(item, kind)
+    # A `call_id` links a call to the `*_output` item with its result. Other calls contain their own result.
     has_result_in_other_item = _is_approval_request(kind) or item.get("call_id") or kind == "tool_search_call"
     if has_result_in_other_item:
         return [call]

@@ -52,12 +52,15 @@ async def fetch_reply(
     exchange = Exchange(request, attempt, LiveEvents(None if is_silent else attempt))
     stored = await _send_and_count_tokens(exchange, send)
     if not exchange.is_new_reply:
+        # The provider has only queued the request. Or this is a poll, and the response is unfinished or already known.
         if not request.polled_response:
             _record_queued_response(execution, request, stored, is_silent=is_silent)
         return stored
     if request.polled_response:
         stored["background"] = request.polled_response
 
+    # Providers can repeat or omit the ids of tool calls. First correct the ids in the reply, which the provider's SDK
+    # gets. Then choose ids that are unique in the log.
     replace_repeated_ids(request.body, stored, attempt.step.key, await execution.singleton(EarlierCalls).all())
     assign_log_ids(request, stored, execution.singleton(ScopeStates).used_call_ids, attempt.step.key)
     if is_silent:

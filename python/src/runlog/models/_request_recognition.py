@@ -40,16 +40,16 @@ _MODEL_IN_PATH = re.compile(r"/(?:models?|tunedModels|endpoints|deployments)/(?:
 _BEDROCK_PATH = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
 _POLL_PATH = re.compile(r"/responses/([^/]+)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
-_SHORTEST_SECRET = 8
+_SHORTEST_SECRET = 8  # a shorter word, such as "Bearer", is not redacted
 
 
-class _Started(TypedDict):
+class _RequiredBackgroundFields(TypedDict):
     id: str
     model: str
     isSilent: bool  # whether the reply is kept out of the conversation
 
 
-class BackgroundResponse(_Started, total=False):
+class BackgroundResponse(_RequiredBackgroundFields, total=False):
     """The field `background` of a stored reply. `hasEnded` says that a poll has found the end."""
 
     hasEnded: bool
@@ -59,7 +59,7 @@ class Digests(NamedTuple):
     """What the name of a step says about its request."""
 
     turn: str
-    """The digest of the position in the conversation. It is the same on each host."""
+    """The digest of the last user message and the number of tool results after it. It is the same on each host."""
     shape: str
     """The digest of the request without the words that have a digit, such as dates and ids."""
     timeless: str
@@ -155,14 +155,14 @@ def _secrets_of(request: Any, body: JsonObject) -> set[str]:
     """Returns the credentials in a request: as they are, percent-encoded, and with the escapes of JSON."""
     parts = (part.partition("=") for part in request.url.query.decode().split("&"))
     query = [(name, value) for name, _, value in parts]  # still percent-encoded
-    named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_strings_in(body)]
+    named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_mcp_strings_in(body)]
     values = [request.url.password, *(value for name, value in named if _SECRET_NAME.search(name))]
     # Split into words, so that the key in "Bearer KEY" is also found alone.
     words = {word for value in values for word in value.split() if len(word) >= _SHORTEST_SECRET}
     return words | {word.replace("/", r"\/") for word in words}
 
 
-def _strings_in(body: JsonObject) -> list[tuple[str, str]]:
+def _mcp_strings_in(body: JsonObject) -> list[tuple[str, str]]:
     """Returns the string settings and headers of the MCP servers in a request, which can contain credentials."""
     servers = dicts_in(body.get("tools"), body.get("mcp_servers"))
     owners = dicts_in(servers, [server.get("headers") for server in servers])

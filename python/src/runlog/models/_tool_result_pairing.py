@@ -28,7 +28,11 @@ class ResultPairing:
         self._untracked_replies = earlier_replies(execution.journal)
 
     def expect(self, new_reader: ApiFormat, stored: StoredReply, request_position: str | None) -> None:
-        """Registers the tool calls of a stored reply that the library is about to receive."""
+        """Registers the tool calls of a stored reply that the library is about to receive.
+
+        `new_reader` is a fresh parser for the reply's format. `request_position` is the `position_of` the request
+        that has got this reply.
+        """
         for call in _calls_in(new_reader, stored):
             tracked = self._track(call)
             tracked.request_position = request_position
@@ -41,6 +45,7 @@ class ResultPairing:
         self._track_calls_of_skipped_steps()
         await self._track_calls_of_earlier_runs()
         position = position_of(results)
+        # The provider's ids of the tool calls whose results have not been found yet.
         open_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
         for sent in results:
             if sent.is_after_last_reply:
@@ -71,6 +76,7 @@ class ResultPairing:
                 continue  # the provider had only queued the request, so there is no reply
             api_format = api_format_named(stored["format"])
             for call in _calls_in(api_format(request={}), stored):
+                # A silent reply has no `reply_id`, and the conversation has no results for its tool calls.
                 call.is_paired = bool(call.reply_id and self._execution.has_result_by_call_id.get(call.id))
                 self._track(call)
         self._untracked_replies = []
@@ -83,6 +89,7 @@ class ResultPairing:
         if self._execution.journal.has_decisions:
             for call in await self._execution.singleton(EarlierCalls).all():
                 fingerprint = fingerprint_of(call.name, call.arguments)
+                # The empty `reply_id` stands for a reply of an earlier run. None would mean a silent reply.
                 self._track(TrackedCall(call.id, None, call.name, fingerprint, reply_id="", earlier=call))
 
 

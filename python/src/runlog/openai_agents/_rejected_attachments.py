@@ -1,7 +1,8 @@
 """Finds the attachments in `run.messages` that a model provider has rejected in an earlier run.
 
 They must be replaced by placeholders, or each later run of the thread would fail, too. The agent can have trimmed or
-rearranged `run.messages`, so the evidence comes from the whole branch, and is then narrowed to these messages.
+rearranged `run.messages`. So this module finds the rejections in the whole conversation of the log (the branch), and
+then keeps those whose attachments are still in `run.messages`.
 """
 
 from collections.abc import Collection
@@ -16,15 +17,15 @@ from .._run import Run
 
 
 async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
-    """Returns the rejected attachments. A message that the agent has dropped still counts as evidence.
-
-    The result lacks the content of dropped messages. Otherwise a similar message would get their placeholders.
-    """
+    """Returns the attachments of `run.messages`, each with its rejection by `model` if it has one."""
     messages_by_id = {message.get("id"): message for message in run.messages}
+    # The search needs all messages, also those that the agent has dropped. The others are in the agent's version.
     branch = [messages_by_id.get(message["id"], message) for message in run._execution.branch["messages"]]
     # This has each attachment of the branch, with the `index` of its message, and a digest as its `name`.
     files = (await read_rejected(run._execution, branch, model)).files
     in_same_message = {file for file in files if branch[file.index]["id"] in messages_by_id}
+    # The result keeps only the ids of dropped messages, so that each `index` stays valid. With their content, a similar
+    # message of the prompt could be mistaken for them, and get their placeholders.
     conversation = [messages_by_id.get(message["id"], {"id": message["id"]}) for message in branch]
     return RejectedMessages(conversation, _with_moved_files(in_same_message, files, run.messages))
 

@@ -40,6 +40,7 @@ _INNER_AGENT_HINT = "An inner agent may have it if its tool is in no_repeat"
 def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any], no_repeat: frozenset[str]) -> None:
     """Raises ValueError if the arguments of `invoke` cannot work."""
     reasons = [f"the history comes from the log, not from {name}" for name in _OTHER_HISTORIES if options.get(name)]
+    # The team is the agent, and all agents that it reaches through handoffs and tools.
     team = team_of(agent)
     reasons += _config_reasons(config)
     reasons += _sandbox_reasons(agent, no_repeat)
@@ -56,7 +57,10 @@ def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any], 
 
 
 def check_inner_run(caller: Caller, config: RunConfig) -> None:
-    """Raises ValueError if the `run_config` of an inner agent cannot work. In `no_repeat`, no new host continues it."""
+    """Raises ValueError if the `run_config` of an inner agent cannot work.
+
+    `caller` describes the tool that runs the agent. If that is in `no_repeat`, no new host runs it, so all is allowed.
+    """
     if not caller.may_repeat:
         return
     if reasons := [f"{reason}. {_INNER_AGENT_HINT}" for reason in _config_reasons(config)]:

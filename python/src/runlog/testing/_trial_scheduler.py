@@ -20,8 +20,8 @@ Ending = Report | str
 """How a trial has ended: with its report, or with a message that says why its run does not end."""
 
 _POLL_INTERVAL = 0.003
-# Seconds of idleness after which trials count as stuck. A run that waits for its caller or for a limit becomes ready
-# only a moment after its cause.
+# If all trials are idle with nothing due for so many seconds, they count as stuck. They do not at once, because a run
+# that waits for its caller or for a concurrency limit becomes ready only a moment after that has ended or has room.
 _STUCK_TIME = 0.25
 
 
@@ -92,6 +92,7 @@ class TrialScheduler:
         return self._clock() + self._log_clock_offset
 
     async def _work(self, name: str | None, run: Run) -> object:
+        """Passes a run to its trial. The thread ids of each trial begin with its own prefix, such as `3fa9:`."""
         prefix = run.thread_id.partition(":")[0] + ":"
         return await self._trial_by_prefix[prefix].work(run, name)
 
@@ -111,6 +112,7 @@ class TrialScheduler:
         began_at = self._clock()
         trials = [*self._time_left]
         seconds_until_due = await asyncio.gather(*(trial.check_idle(self._now) for trial in trials))
+        # The checks take time, so a trial that was idle at its check can have begun to work again.
         are_all_idle = None not in seconds_until_due and all(trial.is_still_idle for trial in trials)
         return _Poll(began_at, dict(zip(trials, seconds_until_due, strict=True)), are_all_idle)
 
@@ -131,7 +133,7 @@ class TrialScheduler:
         seconds = min(milliseconds / 1000, LONGEST_SKIP)
         self._log_clock_offset = await jump(self._cluster.url, seconds) - self._clock()
         self._skipped_seconds += seconds
-        # Move the clocks of the hosts at once. Otherwise the next round could skip again.
+        # Move the clocks of the hosts at once, or the next round could skip again. Each run on each host has a probe.
         for trial in poll.seconds_until_due:
             for probe in trial.probes:
                 probe.held_run.clock.skip_to(round(self._skipped_seconds * 1000))
