@@ -65,7 +65,8 @@ export class BranchRewrite {
 
   /**
    * Returns the AG-UI messages that copy a UI message to the new branch. The id of a reply normally comes from its user
-   * message, and its denials come from interrupts. The new branch may lack both, so the copy stores them itself.
+   * message. And that a tool call was denied is normally known from its interrupt. The new branch may lack both, so the
+   * copy stores the id in its metadata, and has a tool result for each call that was not approved.
    * @param {any} message
    */
   #copy(message) {

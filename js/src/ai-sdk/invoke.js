@@ -5,6 +5,11 @@
 // Most of the preparation concerns approvals. A run that needs an approval ends with an interrupt, and the next run
 // gets the decision. That run must execute the approved call exactly once, with the input that the approver saw.
 //
+// Three objects concern steps:
+//   - `runSteps` has the state of the whole run. `runSteps.approved` finds and checks the run's approved calls.
+//   - `loop.scope` is the code that calls `invoke`: the agent, or the function of a step.
+//   - `loop.steps` runs the model calls and tool calls of this one `invoke` as steps.
+//
 // `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
 // on its old path.
 import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
@@ -83,11 +88,13 @@ export async function invoke(run, agent, given = {}) {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
       });
-      // If this run only closes older interrupts while the newest call still waits, the model must not be called.
+      // If this run decides only on older interrupts, the newest tool call can still wait for its approval. The model
+      // must then not be called (`isIdle`), because its reply would close that call.
       loop.isIdle =
         onlyClosesOlder(conversation, run.runId, await runSteps.decisions()) &&
         (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
+      // A new call that reused the id of an open call would replace it in the transcript.
       loop.takenIds = new Set(openIds());
     }
 
@@ -204,7 +211,7 @@ async function approvedCallsOf(run, readHistory) {
   const { runId } = run;
   const steps = /** @type {Steps} */ (run[stepsSymbol]);
   const resume = await steps.decisions();
-  // A ticket for only one run may not read the history.
+  // The host's credential can be limited to this one run. It may then not read the history.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
   return steps.approved.find(
@@ -223,6 +230,7 @@ async function approvedCallsOf(run, readHistory) {
  */
 function followTimeouts(loop, signal, timeout) {
   const { totalMs, toolMs, tools } = typeof timeout === "number" ? { totalMs: timeout } : (timeout ?? {});
+  // If the SDK has a timeout for single tools, the abort of one tool must not end the whole loop.
   loop.limitsTools = (toolMs ?? tools) !== undefined;
   loop.steps.endWith(signal);
   if (typeof totalMs === "number") loop.steps.endWith(AbortSignal.timeout(totalMs));

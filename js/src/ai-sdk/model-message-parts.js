@@ -32,6 +32,7 @@ export function contentOf(part) {
  * @param {string} toolName
  */
 export function toolCallPart({ toolCallId, state, input, providerExecuted, callProviderMetadata }, toolName) {
+  // If the model's input was not a valid object, the UI message has it as raw text. The model gets `{}` for it.
   const isInvalid = state === "output-error" && typeof input !== "object";
   return defined({
     type: "tool-call",

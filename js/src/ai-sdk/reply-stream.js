@@ -4,6 +4,13 @@
 // in the same run, but a request of the SDK can write only one. For example, run A replies to the message u1, and takes
 // u2 at offset 20. The request for u1 then streams A up to offset 20. The request for u2 finds that its own run was
 // taken, and streams A from offset 20 on.
+//
+// Further terms:
+//   - A request *is cut* if its stream ends at a take, while the run goes on. Its controller `over` is aborted when the
+//     request ends, for any reason.
+//   - A reply *is silent* if its request has nothing to stream.
+//   - A *watcher* keeps a chat up to date with its thread, also without a request.
+//   - The *baseline* records the messages that the chat was last given. What differs from it counts as an edit.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { unlessAborted } from "../platform/timers.js";
 import { takenMessagesIn, overlapDetector } from "./inbox-messages.js";
@@ -39,6 +46,7 @@ export async function* replyChunks(queue, request, reply, first, baseline) {
   for await (const event of replyEvents(queue, request, reply)) {
     if (!hasBegun) {
       hasBegun = true;
+      // The chat now has the reply for certain (`true`), so it gets an entry in the baseline.
       baseline.streaming(messageId, true);
       yield* first;
     }
@@ -101,7 +109,7 @@ export async function followTake(queue, reply, signal) {
   // together with the next message, and that reply is streamed elsewhere.
   const isSilent = !take || (take.sharesReplyWith !== undefined && (await streamsReplyTo(queue, take.sharesReplyWith)));
   Object.assign(reply, { runId: takenBy, from: take?.offset ?? 0, isSilent });
-  queue.version++;
+  queue.version++; // tells the watchers that a history which they are reading may be out of date
   return true;
 }
 
@@ -136,7 +144,9 @@ export function streamOf(chunks, over) {
         controller.close();
       },
       cancel() {
-        setTimeout(() => over.abort()); // the abort of the request may follow, and must still count
+        // When the user stops, the SDK can cancel the stream before it aborts the request. That abort is ignored once
+        // the request is over, so end the request a moment later.
+        setTimeout(() => over.abort());
       },
     },
     { highWaterMark: 0 },

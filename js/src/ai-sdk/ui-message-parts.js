@@ -1,5 +1,5 @@
 // A UI message of the AI SDK is a list of parts. This file converts the content of one AG-UI message into such parts.
-// Details that AG-UI has no fields for come from the message's mark (event-metadata.js).
+// Details that AG-UI has no fields for come from `metadata["ai-sdk"]`, which is called the mark (event-metadata.js).
 import { markOf } from "./event-metadata.js";
 /** @import { CallOutcomes } from "./tool-call-parts.js" */
 
@@ -36,7 +36,7 @@ function userPart({ type, text, source, metadata }) {
 }
 
 /**
- * Yields the parts of a message, each with the message or call that has its mark.
+ * Yields the parts that one AG-UI message adds to a reply. `from` is the message or tool call that has the part's mark.
  * @param {any} message
  * @param {CallOutcomes} calls
  */
@@ -53,9 +53,9 @@ export function* replyParts(message, calls) {
 }
 
 /**
- * Reports whether the content of an activity is a part of a UI message. This adapter gives such an activity a mark with
- * `step`. The durable fetch, which records the requests of any model library, stores sources and files without a mark.
- * Those are recognized by their type.
+ * Reports whether the content of an activity (an AG-UI message with structured data) is a part of a UI message.
+ * This adapter gives such an activity a mark with `step`. The durable fetch, which records the requests of any model
+ * library, stores sources and files without a mark. Those are recognized by their type.
  * @param {any} activity
  */
 export const isPart = (activity) =>

@@ -1,4 +1,5 @@
 // Builds the paths of runs and threads in the HTTP API. `rest` is what follows the id: a subpath, a query, or both.
+// The file also has the simplest request, `readRun`.
 /** @import { Nodes, Init } from "./nodes.js" */
 
 /** @param {string} runId */

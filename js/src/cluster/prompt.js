@@ -10,11 +10,13 @@ import { threadPath } from "./api-paths.js";
 
 /**
  * The query of a prompt. With `resultsHead` and `resultsAt`, tool calls get only the results that the run
- * `resultsHead` has before the offset `resultsAt`. `leftOut` names the attachments that a placeholder replaces.
+ * `resultsHead` has before the offset `resultsAt`. `leftOut` names the attachments that a placeholder replaces. With
+ * `allFiles: false`, the prompt has only the kinds of files that OpenAI's Chat Completions takes.
  * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?:
  *   string, allFiles?: boolean }} PromptQuery
  * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt `omitted` counts the
- *   messages that did not fit. `pictures` has the ids of the activities whose images appear in a user message
+ *   messages that did not fit. `pictures` has the ids of AG-UI's activity messages whose images the prompt has in a
+ *   user message
  */
 
 /** An old node lacks the route. After this many such responses, the search for a newer node ends. */
@@ -52,6 +54,7 @@ export async function readPrompt(nodes, heldRun, query, conversation) {
     const cache = conversationCacheOf(nodes).of(heldRun.threadId);
     const supplyAttachments = (/** @type {unknown} */ response) => addAttachmentsFrom(cache, conversation, response);
     const init = { signal: heldRun.signal, patienceMs: Infinity, repeat };
+    // The cache completes the response with the messages of the last "prompt" that it has read, and with attachments.
     return await cache.read(path, init, "prompt", conversation && supplyAttachments);
   } catch (error) {
     if (hasCode(error, "not_found"))

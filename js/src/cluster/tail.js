@@ -55,7 +55,8 @@ async function tailOf(nodes, runId, from, signal) {
  * Otherwise it ends when a node has no further event, which suits only a read of the next few events.
  * @param {Nodes} nodes
  * @param {string} threadId
- * @param {{ after?: string, live?: boolean, signal?: AbortSignal, query?: string }} options
+ * @param {{ after?: string, live?: boolean, signal?: AbortSignal, query?: string }} options the default cursor, "c0.0",
+ *   begins with the oldest event
  * @returns {AsyncGenerator<{ cursor: string, event: any }, void, void>}
  */
 export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = true, signal, query = "" }) {

@@ -76,8 +76,8 @@ export class ChangeTracker {
   }
 
   /**
-   * Returns the running steps, without those that contain the named step. After a takeover, those run again, and make
-   * their changes before they get to it.
+   * Returns the running steps that are parallel to the named step. Its outer steps, such as `a#1` for `a#1/b#1`, do not
+   * count. After a takeover, an outer step runs again, and repeats its changes before it calls the inner step.
    * @param {string} name
    */
   #stepsBeside(name) {
@@ -123,7 +123,9 @@ export class ChangeTracker {
     }
   }
 
-  /** Takes a snapshot. It reads the context objects even if they look like connections, which snapshots skip. */
+  /**
+   * Takes a snapshot. Snapshots skip objects that look like connections, but the outer two levels are read in any case.
+   */
   #snapshot() {
     const levels = 2; // `objects`, and each context object in it
     return { ...snapshot(this.objects, levels), number: ++this.#snapshotCount };

@@ -30,9 +30,10 @@ import { matcherOf } from "./attachment-call-matching.js";
 
 /**
  * @typedef {Object} EarlierRun
- * @property {Call[]} allCalls its model calls. `isAnswered` says that the model has replied, and `blames` is not empty
- *   if an attachment may have caused the error
- * @property {Call[]} calls those that count for this model
+ * @property {Call[]} allCalls its model calls. `isAnswered` says that the model has replied. `reason` is the error's
+ *   text without numbers and ids. `blames` says what it points to: "attachment", "size" (the prompt is too
+ *   large), "setting" (another part of the request) or "unknown". It is empty if no attachment can be the cause
+ * @property {Call[]} calls those that count for "this model", which is the model that will get the new prompt
  * @property {number} end the index of its last message
  */
 
@@ -70,7 +71,7 @@ export class AttachmentVerdicts {
   applyRun(run) {
     const turn = this.#messages.findLastIndex(({ role }, index) => index <= run.end && role === "user");
     const files = this.files.filter(({ messageIndex }) => messageIndex <= run.end);
-    // A retry of the same turn has sent the attachment again.
+    // An attachment is left out only from the next user message on. So a retry of the same turn has sent it again.
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn);
     const leftOut = files.filter((file) => !sent.includes(file));
 
@@ -116,6 +117,7 @@ export class AttachmentVerdicts {
   #reviewLeftOut(leftOut, { calls }, suspects) {
     const hasReplied = calls.some(({ isAnswered }) => isAnswered);
     const reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
+    // If no attachment is a suspect, the errors of this run have another cause. A reply shows that this cause is gone.
     if (calls.length > 0 && suspects.length === 0) this.#unrelatedReasons = hasReplied ? [] : reasons;
     for (const file of leftOut) {
       if (!file.rejection) continue;
@@ -126,8 +128,11 @@ export class AttachmentVerdicts {
   }
 
   /**
-   * Handles an error that persists without the file. Unless a run has worked since the file was left out, either no
-   * attachment is the cause (rule 3), or the rejection is less certain.
+   * Handles an error that persists although the file was left out. Nothing changes if a run has worked since then.
+   * Otherwise:
+   *   - If the prompt fails without any suspect, the file was not the cause, and is sent again (rule 3).
+   *   - If no other suspect explains the error, the file may be innocent, so it gets its last try later (rule 2).
+   *     A suspect explains an error if it is new to the model, or if the error quotes its link.
    * @param {File} file
    * @param {Rejection} rejection
    * @param {Suspect[]} suspects
@@ -202,7 +207,8 @@ function findFailureAgainst(file, calls, isFollowedByReply) {
  */
 function allowedFailures(suspect, likelihood, hasWorked) {
   if (likelihood === "unlikely") return maxUnlikelyFailures;
-  // After a reply, the result of a tool is the more likely cause.
+  // If the model has replied with this attachment before, a later tool result is the more likely cause. So one failure
+  // is allowed, unless the error quotes the attachment's link.
   return hasWorked && !isQuoted(suspect) ? 1 : 0;
 }
 

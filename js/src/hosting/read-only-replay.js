@@ -1,7 +1,9 @@
-// Replays one open run with new code, for `check`, and reports where the code no longer fits the run's step records.
+// Replays one open run with new code, and reports where the code no longer fits the run's step records. The client's
+// method `check` does this for the open runs of an agent.
 //
 // The agent is executed as it would be on the run's next host. But this host has no lease, its appends are dropped, and
-// no new step begins. The replay is stopped when the agent has called all recorded steps.
+// no new step begins. The replay is stopped when the agent has called all recorded steps. It stops with the error code
+// "released", as if the host had given the run back, which is no failure.
 import { AppendBatcher } from "../cluster/append-batching.js";
 import { readInput, readMessages } from "../cluster/run-history.js";
 import { runPath } from "../cluster/api-paths.js";
@@ -25,7 +27,7 @@ import { inputsOf } from "./run-input.js";
  * A replay gives the agent as long to call a step as earlier hosts have needed. That time includes their sleeps, so it
  * is limited to this.
  */
-const earlierMs = 10_000;
+const maxEarlierHostMs = 10_000;
 /** How long an agent may stay in code outside steps before the end of the records. */
 const maxIdleMs = 30_000;
 /** How often the replay is checked for its end. */
@@ -37,13 +39,15 @@ const pollMs = 100;
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
- * @param {{ signal: AbortSignal, declared: boolean }} options
+ * @param {{ signal: AbortSignal, declared: boolean }} options `declared` says that the agent has a declared type of
+ *   input. A run that resumes an interrupt then also gets the fields of the first input
  * @param {() => void} onCall is called when the run has been read, just before the agent
  * @returns {Promise<ReplayResult | undefined>}
  */
 export async function replayReadOnly(log, agent, run, { signal, declared }, onCall) {
   if (run.tail === 0) return undefined;
   const { _nodes: nodes, _tenant: tenant } = log;
+  // If the run is a retry, its creator is that of the first failed run, as on a real host.
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
   const heldRun = new ReadOnlyRun(nodes, { ...run, createdBy });
   /**
@@ -127,11 +131,13 @@ class ReadOnlyRun extends HeldRun {
    */
   constructor(nodes, run) {
     const slot = new ConcurrencySlots(1, { onFree() {}, onLack() {} }).assign();
-    // `blank: false` makes the host read the step records, and `limited: false` says that there is no limit's slot.
+    // `blank: false` makes the host read the step records. `limited: false` says that the run has no slot in a
+    // concurrency limit of the cluster.
     const claim = { seat: slot, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
     super(nodes, new AppendBatcher(nodes), {
       ...run,
       holder: "check",
+      // The epoch of a takeover, which is at least 2.
       epoch: Math.max(run.epoch, 1) + 1,
       leaseMs: 0,
       takeoverMs: 0,
@@ -139,7 +145,7 @@ class ReadOnlyRun extends HeldRun {
       claim,
     });
     // With `onlyReads`, the execution stops at the first step that has no record, instead of running it.
-    this.test = { earlierMs, onlyReads: true };
+    this.test = { earlierMs: maxEarlierHostMs, onlyReads: true };
   }
 
   async append() {

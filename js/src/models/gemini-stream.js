@@ -63,6 +63,7 @@ export class ChunkJoiner {
 export const partsOf = (candidate) => objectsIn(candidate?.content?.parts);
 
 /**
+ * Returns a part in the form in which readers see it live. "TOOL" marks the position of a built-in tool's call.
  * @param {Json} part
  * @returns {Piece}
  */

@@ -1,22 +1,32 @@
 // The value that the step of a model call stores (`Reply`), and two functions that read it. Python writes the same
-// value, and nodes read it, so it must stay stable. A frame is one JSON event of a stream. To join frames is to merge
-// their deltas. Extras are the built-in tool calls, cited sources and files of a reply.
+// value, and nodes read it, so it must stay stable.
 //
-// A failed step has no such value. It has the `cause` `ModelError`, with `status`, and the body as `message`. Its
+// Terms:
+//   - The *library* is the provider's SDK, or any other code that sends the request.
+//   - A *frame* is one JSON event of a stream. To *join* frames is to merge their deltas.
+//   - *Extras* are the calls of the provider's built-in tools, the cited sources and the files of a reply.
+//   - A *durable tool* is a function of the user that runs as a step.
+//   - A *history* is the conversation as a prompt, which `historyFor` returns.
+//   - A `shown` record is a step record that says that something was added to the conversation, so that no later host
+//     adds it again.
+//
+// The rest of this comment describes what else the log has about model calls.
+//
+// A failed step has no `Reply`. Its `cause` is a `ModelError`, with the HTTP `status`, and the body as `message`. Its
 // `code` is `model_refused` or `model_aborted`, or `model_broke_off` if the library had already got the head of a
 // stream.
 //
-// The conversation has more about a reply. Anthropic's thinking has `signedWith` in `metadata["runlog.signedWith"]`,
-// and the digest of the request's messages in `runlog.signedAfter`. If an adapter shortens the id of a call, it keeps
-// the original in the call's metadata.
+// The messages of a reply have further metadata. Anthropic's thinking has a copy of the field `signedWith` in
+// `runlog.signedWith`, and the digest of the request's messages in `runlog.signedAfter`. If an adapter shortens the id
+// of a call, it keeps the original in the call's metadata.
 //
 // These further steps belong to model calls:
 //
-//   - `call:…`: a durable tool outside the conversation
-//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next request gives these calls their
-//     results, as it does for a tool that is not durable. A `shown` record follows each such result
+//   - `call:…`: a durable tool whose result is not part of the conversation
+//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several of the model's calls, so none gets its result.
+//     They get their results from the next request, as for a tool that is not durable. A `shown` record follows each
 //   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
-//   - `denial:CALL`: a stored denial
+//   - `denial:CALL`: the result of a tool call whose approval was denied
 /** @import { Json, ModelRequest } from "../types.js" */
 
 /**
@@ -35,8 +45,9 @@
  *   with zlib, as base64. In it, `{"runlog.same":PATH}` means a value in `frames`. Without it, the stream is generated
  *   from `frames`
  * @property {string[]} [echoed] for `responses`: the fields that have repeated the request. They are stored as null
- * @property {import("./background-responses.js").Background} [background] the `id`, `model` and `isSilent` of a
- *   response that was queued. The poll that has emitted it adds `hasEnded`
+ * @property {import("./background-responses.js").Background} [background] is set if OpenAI has queued the request, and
+ *   the library polls for the reply. It has the response's `id` and `model`, and whether the reply stays out of the
+ *   conversation (`isSilent`). The poll that has found the finished reply adds `hasEnded`
  *
  * How the reply appears in the conversation. A node finds the reply for a prompt by `format`, `model` and `messageId`.
  * @property {string} [model] as the request has named it
@@ -45,8 +56,8 @@
  * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
  *   provider, and that in the conversation
  * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the extras that did not
- *   fit into the record's append. Each of the `places` has the index `at` among the extras, and ids. A host of the run
- *   `runId` appends those without a `shown` record
+ *   fit into the record's append. Each of the `places` stands for one extra: its index `at` among the extras, and its
+ *   ids in the conversation. A host of the run `runId` appends those that have no `shown` record yet
  *
  * Facts about the request.
  * @property {string} [askedAt] for a reply with calls: a digest of the tool results in its request. A later request

@@ -31,8 +31,9 @@ export const generatedCallId = (step, index) => `call_${step.key.slice(0, 16)}_$
 export const hasCallsWithIds = (reply) => findToolCalls(reply.body ?? reply.frames).length > 0;
 
 /**
- * Gives a tool call a new id if its id was used before, and reports whether it has changed the reply. A history must
- * have unique ids, so the prompts of later runs would otherwise differ from those of this run.
+ * Gives a tool call a new id if its id was used before, and reports whether it has changed the reply. Later runs build
+ * their prompts from the conversation, whose ids are unique. If the library kept a repeated id in this run, those
+ * prompts would differ from the prompts of this run.
  * @param {ModelRequest} request
  * @param {Reply} reply
  * @param {Step} step
@@ -57,7 +58,8 @@ export function replaceRepeatedIds({ body }, reply, step, earlierCalls) {
 }
 
 /**
- * A provider that keeps the conversation needs its own ids. Alternative replies keep theirs, too.
+ * Reports whether the ids must stay as the provider has sent them. A provider that stores the conversation needs its
+ * own ids. They also stay if the request asks for several alternative replies (`n`).
  * @param {Json} body of the request
  */
 function mustKeepIds(body) {

@@ -11,7 +11,7 @@ let weakIdCount = 0;
 /**
  * Returns bytes from `Math.random`. They include the time and a counter, because two starts of an app can have the same
  * seed.
- * @param {number} length at least 10
+ * @param {number} length at least 10. The time and the counter are in the first 6 bytes, and the rest is only random
  */
 function weakBytes(length) {
   const bytes = Uint8Array.from({ length }, () => Math.random() * 256);

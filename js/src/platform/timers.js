@@ -30,6 +30,7 @@ export function pause(ms, signal) {
  */
 export function unlessAborted(promise, signal) {
   return new Promise((resolve, reject) => {
+    // `onAbort` listens at once, and returns the function that stops listening.
     promise.then(resolve, reject).finally(onAbort(signal, reject));
   });
 }
@@ -106,7 +107,8 @@ export function quickTurns(callback) {
     callback();
   };
   return () => {
-    if (!setImmediate || (spare > 0 && waiting > 0)) return afterTurn(callback); // it must overtake no other callback
+    // A spare immediate was scheduled earlier, so it would overtake the callbacks that wait in `afterTurn`.
+    if (!setImmediate || (spare > 0 && waiting > 0)) return afterTurn(callback);
     isDue = true;
     if (spare > 0) return;
     spare = turnsInRound;

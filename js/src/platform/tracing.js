@@ -9,7 +9,7 @@ const spanKey = Symbol.for("OpenTelemetry Context Key SPAN");
 
 const contextManager = () => /** @type {any} */ (globalThis)[apiKey]?.context;
 
-/** A valid W3C `traceparent`. The groups are the trace id and the flags. */
+/** A valid W3C `traceparent`. The groups are the trace id and the flags, whose lowest bit means "sampled". */
 const traceparentPattern = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})$/;
 
 /**
@@ -75,6 +75,7 @@ export class Spans {
     if (!this.#trace) return work();
     const number = (this.#attemptCounts.get(step) ?? 0) + 1;
     this.#attemptCounts.set(step, number);
+    // The cluster builds the same name, and so gets the same id for the span.
     const spanName = [number, this.#run.epoch, step, this.#run.runId].join("\0");
     return this.#inside(spanName, work);
   }

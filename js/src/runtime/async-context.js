@@ -81,7 +81,8 @@ export const currentMarks = () => storage.getStore()?.marks ?? [];
 export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
 
 /**
- * Returns the scope of a run in which the calling code runs, if any. `steps.remains` is the run's handle.
+ * Returns the scope of a run in which the calling code runs, if any. `steps.remains` is the `RunHandle`, so named
+ * because it remains after the run's end.
  * @param {Steps} steps
  */
 export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => run === steps.remains));
@@ -89,7 +90,10 @@ export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => 
 /** Returns the `run` argument of the innermost agent that has started the calling code. */
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
 
-/** Whether the running code may be a job of a queue. Other runs wait for such a job, so its calls must return. */
+/**
+ * Whether the running code may be a job of a queue that runs share. If the job's run has stopped, its calls must reject
+ * and not hang, or the job would block the other runs.
+ */
 export const isJob = () => storage.getStore()?.job !== undefined;
 
 /** Whether the program has said to which run the running code belongs. */

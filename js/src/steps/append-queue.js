@@ -1,7 +1,8 @@
 // The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. It has
 // four ways to write, which save as many appends as they can:
 // - `stream` and `streamText` write *live events* in the background. Those that queue up share an append, and text
-//   deltas are merged. An append with only text is also *paced*: it waits for a ticket, in a queue that runs share.
+//   deltas are merged. An append with only text is also *paced*: the runs of a client may have only a few of those in
+//   flight, so it can wait for its turn. Its *ticket* stands for it in that wait.
 // - `defer` lets the start record of a step (`begin`) wait for the next append.
 // - `join` is like `stream`, but its caller waits until the event is in the log.
 // - `store` writes events atomically in one append, such as the outcome of a step.
@@ -68,7 +69,10 @@ export class Outbox {
     this.#deferred.add(event);
   }
 
-  /** Returns the deferred start records, for the last append of a host. It returns none if that could leave a gap. */
+  /**
+   * Returns the deferred start records, for the last append of a host. It returns none while an earlier start record is
+   * in flight: if that one were never stored, the log would have only the later ones.
+   */
   takeUnsent() {
     return this.#deferred.takeForLastAppend();
   }
@@ -100,7 +104,8 @@ export class Outbox {
   }
 
   /**
-   * Wraps start records as live events. Each has its own source, so a rejection drops no other event.
+   * Wraps start records as live events. After the log has rejected an event, the later ones with the same `source` are
+   * dropped. So each record gets its own source.
    * @param {string[]} begins
    */
   #asLive(begins) {
@@ -194,7 +199,8 @@ export class Outbox {
   }
 
   /**
-   * Like `store`, but without the check of the size. It is for events that the cluster has chosen, and so accepts.
+   * Like `store`, but without the check of the size. It is for the messages of an inbox: the cluster itself has chosen
+   * those events, and so accepts them.
    * @param {() => Promise<string[]>} events
    */
   storeUnchecked(events) {

@@ -19,8 +19,8 @@ export const idInChatOf = ({ toolCallId, metadata }) =>
 /**
  * Finds the newest tool call with an id. Models can reuse ids, so older calls can have it, too. It returns:
  *
- *   - `older`: the index of the last message that belongs to such an older call, or -1
- *   - `first`: the first copy of the call after that index
+ *   - `olderEnd`: the index of the last message that belongs to such an older call, or -1
+ *   - `firstCopy`: the first copy of the call after that index
  *   - `result`: the result of the call, if it has one
  *   - `callOf`: a function that finds the call in a message
  * @param {any[]} messages
@@ -33,25 +33,26 @@ function locate(messages, id) {
     (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
   const lastCallAt = messages.findLastIndex(callOf);
   // A result before the last copy of the call must belong to an older call with the same id.
-  const older = messages.slice(0, lastCallAt).findLastIndex(resultOf);
-  const newer = messages.slice(older + 1);
-  return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
+  const olderEnd = messages.slice(0, lastCallAt).findLastIndex(resultOf);
+  const newer = messages.slice(olderEnd + 1);
+  const firstCopy = newer.map(callOf).find(Boolean);
+  return { callOf, olderEnd, firstCopy, result: newer.map(resultOf).findLast(Boolean) };
 }
 
 /**
  * Throws if a program's messages change a call that `chat` would execute.
- * @param {ApprovedCalls} approved
+ * @param {ApprovedCalls} approved the run's checker of approved calls
  * @param {ApprovedCall} call
  * @param {any[]} messages
  */
 export function checkGivenCall(approved, call, messages) {
-  const { first, result } = locate(messages, idInChatOf(call.interrupt));
+  const { firstCopy, result } = locate(messages, idInChatOf(call.interrupt));
   // In model messages, an approval is a result with `pendingExecution`.
   const hasRealResult = result && !tryParseJson(result.content)?.pendingExecution;
   // `chat` executes neither a call that is missing nor one that has its result, so there is nothing to check.
-  if (!first || hasRealResult) return;
+  if (!firstCopy || hasRealResult) return;
   // A model message has the name and the arguments in `function`, and a UI message has them in the part itself.
-  const { name, arguments: args } = first.function ?? first;
+  const { name, arguments: args } = firstCopy.function ?? firstCopy;
   // Two more inputs are allowed: the one that the interrupt has shown, and the approver's edit.
   approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }
@@ -65,14 +66,14 @@ export function checkGivenCall(approved, call, messages) {
 export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
   const id = idInChatOf(interrupt);
   const shown = { name, arguments: args };
-  const { callOf, older, first } = locate(messages, id);
+  const { callOf, olderEnd, firstCopy } = locate(messages, id);
   return messages.flatMap((message, at) => {
-    if (at <= older || !callOf(message)) return [message];
+    if (at <= olderEnd || !callOf(message)) return [message];
     const field = message.parts ? "parts" : "toolCalls";
-    const restored = message.parts ? { ...first, ...shown } : { ...first, function: shown };
+    const restored = message.parts ? { ...firstCopy, ...shown } : { ...firstCopy, function: shown };
     // Restore the first copy of the call, and remove all other copies. A message that is then empty is dropped.
     const kept = message[field].flatMap((/** @type {Json} */ part) => {
-      if (part === first) return [restored];
+      if (part === firstCopy) return [restored];
       return part.id === id ? [] : [part];
     });
     return kept.length > 0 || message.content ? [{ ...message, [field]: kept }] : [];
@@ -83,8 +84,8 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
  * Returns middleware that tracks the approved calls, so that the run notices if `chat` skips one. A call is expected to
  * run if `chat` has its tool or its decision. It is settled when `chat` has executed it, or has left it to the browser
  * or to other middleware. The caller must call `ended` after `chat` has returned.
- * @param {ApprovedCalls} approved
- * @param {ApprovedCall[]} calls
+ * @param {ApprovedCalls} approved the run's checker of approved calls
+ * @param {ApprovedCall[]} calls the approved calls to track
  * @param {ApprovedCall[]} resumed those whose decisions `chat` gets
  * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
  */

@@ -15,13 +15,14 @@ const beginsWithinMs = 5000;
  * The log of one run, as TanStack's transports use it.
  * @param {Client} log
  * @param {string | Request} run
- * @param {{ attach?: boolean, offset?: string }} options
+ * @param {{ attach?: boolean, offset?: string }} options `attach` is for a host that takes the run over (see
+ *   `snapshot`). `offset` is where a reader resumes
  * @returns {ReturnType<import("../../tanstack.js").RunlogPersistence["durability"]>}
  */
 export function runLog(log, run, { attach = false, offset }) {
   const { runId, from } = typeof run === "string" ? { runId: run, from: offset ?? null } : positionOf(run, offset);
   /**
-   * The CUSTOM and RAW chunks that come before the run can be opened. They are written after RUN_STARTED.
+   * Notices are CUSTOM and RAW chunks. These have come before the run can be opened, and are written after RUN_STARTED.
    * @type {any[]}
    */
   let notices = [];
@@ -39,9 +40,9 @@ export function runLog(log, run, { attach = false, offset }) {
         return chunks.map((_, i) => `-1+${notices.length - chunks.length + i}`);
       }
       writer ??= await openWriter(log, runId, chunks.find(({ threadId }) => threadId)?.threadId);
-      const before = notices;
+      const earlyNotices = notices;
       notices = [];
-      return writer.append(chunks, before);
+      return writer.append(chunks, earlyNotices);
     },
 
     async close() {

@@ -54,16 +54,18 @@ async def look_up_append(
     rejection: RunlogError,
     is_outcome_unknown: bool,
 ) -> JsonObject | None:
-    """The `LookUp` of an append. It sends a small event with the same producer number.
+    """The `LookUp` of an append. It sends a small placeholder event with the same producer number.
 
-    A node checks the producer number before the expected offset. So with an impossible offset, `producer_conflict`
-    means that the append is stored, and nothing new is written.
+    A client numbers its appends, and a node stores only one append with each producer number. The placeholder is sent
+    in one of two ways:
 
-    If an attempt can still arrive, the event is stored as a fence: it uses the number up, and `on_fence` is called.
-    Without `on_fence`, the outcome stays unknown.
+    - As a probe, with an impossible expected offset, so that it writes nothing. A node checks the producer number
+      first. So `producer_conflict` means that the append is stored.
+    - As a fence, if an earlier attempt can still arrive. Unless the append is stored, the placeholder is then written,
+      and uses the number up. `on_fence` is called after that. Without `on_fence`, the outcome stays unknown.
     """
 
-    async def post_fence(headers: Mapping[str, object], *, writes: bool = False) -> JsonObject:
+    async def post_placeholder(headers: Mapping[str, object], *, writes: bool = False) -> JsonObject:
         """Returns the result, or the problem with which the node has rejected the event."""
         try:
             return await post(_FENCE, headers=headers if writes else {**headers, "Expected-Offset": _IMPOSSIBLE_TAIL})
@@ -74,9 +76,9 @@ async def look_up_append(
                 raise
             return error.problem
 
-    # First find out whether the append is stored. Write a fence only if an earlier attempt can still arrive.
+    # One request does both: it finds out whether the append is stored, and writes the fence if one is needed.
     needs_fence = is_outcome_unknown and on_fence is not None
-    code = (await post_fence(headers, writes=needs_fence)).get("code")
+    code = (await post_placeholder(headers, writes=needs_fence)).get("code")
     # Without a code, the fence is stored, so the append never will be.
     if code is None and on_fence:
         on_fence()
@@ -86,9 +88,9 @@ async def look_up_append(
         if is_outcome_unknown and code != "run_ended":
             raise _unknown_outcome_error(rejection)
         return None
-    # The append is stored. A request without its producer finds the run's tail.
-    run = await post_fence({name: value for name, value in headers.items() if name == "Run-Epoch"})
-    tail = run["terminalOffset"] + 1 if "terminalOffset" in run else run.get("tail", 0)
+    # The append is stored. Another probe, without the producer, fails with a problem that shows the run's tail.
+    problem = await post_placeholder({name: value for name, value in headers.items() if name == "Run-Epoch"})
+    tail = problem["terminalOffset"] + 1 if "terminalOffset" in problem else problem.get("tail", 0)
     # The first offset is unknown. A node gives the same response for a duplicate whose offset it has forgotten.
     return {"firstOffset": 0, "tail": tail, "duplicate": True, "forgotten": True}
 

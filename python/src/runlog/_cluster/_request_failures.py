@@ -1,4 +1,4 @@
-"""Classifies the failures of requests: may the fault pass, and may the request have had its effect?
+"""Classifies the failures of requests: is the fault temporary, and can the request have had its effect?
 
 An attempt without a response from runlog fails with the code `unreachable`.
 """
@@ -14,14 +14,14 @@ OLD_CLUSTER_CODES = ("not_found", "upgrade_pending")
 
 
 def is_transient(status: int) -> bool:
-    """Returns whether the status of a failed request suggests a fault that passes."""
+    """Returns whether the status of a failed request suggests a temporary fault."""
     return status in TRANSIENT_STATUSES or status >= HTTPStatus.INTERNAL_SERVER_ERROR
 
 
 def may_be_carried_out(status: int) -> bool:
     """Reports whether a request may have reached a node.
 
-    Only with 4xx does a proxy say that it has not passed it on.
+    Only a 4xx status other than 408 shows that a proxy has not passed the request on.
     """
     return status // 100 != 4 or status == HTTPStatus.REQUEST_TIMEOUT
 

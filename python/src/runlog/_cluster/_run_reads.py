@@ -1,6 +1,9 @@
 """Reads a run and its events.
 
 The tail of a run is the offset of its next event, so a read of its events is complete when it has reached the tail.
+
+An input or a result can be a pydantic model. Its "unset" fields are those that only have their default values. JSON
+does not show that, so the log lists them separately.
 """
 
 import asyncio
@@ -92,7 +95,8 @@ async def read_input(nodes: Nodes, run_id: str) -> object:
 async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None, object]:
     """Returns the input with which the work of a run began, and its unset fields.
 
-    Both are None if they cannot be read.
+    If the run resumes an interrupt, that is the input of the earlier run that began the work. Both values are None if
+    they cannot be read.
     """
     try:
         first = await nodes.send("GET", run_path(run_id, "/first-input"))

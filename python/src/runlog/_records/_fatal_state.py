@@ -23,7 +23,10 @@ class FatalState:
         self.waiting: set[asyncio.Future[None]] = set()
         """The futures of waiting steps. `fail` resolves them, so that these steps wake up and raise the error."""
         self.has_short_grace = False
-        """Whether a test or a check waits only briefly for a missing call."""
+        """Whether the replay waits only briefly for the code to repeat a recorded call.
+
+        That is so in a crash test, and in a read-only check of a run.
+        """
         self.on_divergence: Callable[[RunlogError], None] = lambda _: None
         """Gets the error `steps_diverged` before the agent does."""
 

@@ -19,7 +19,7 @@ class RemainingHistory:
 
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:
         self._entries = deque(entries)
-        self.calls = {entry.name for entry in entries}
+        self.calls = {entry.name for entry in entries}  # each step with any entry was called
         self.cancels: set[str] = set()
         self.results: set[str] = set()
         self._names_by_kind = {"call": self.calls, "cancel": self.cancels, "result": self.results}
@@ -74,6 +74,10 @@ class RemainingHistory:
             names.discard(name)
 
     def drop_calls(self, names: set[str]) -> None:
-        """Stops expecting some steps. Their results stay, because the field `seen` of later records counts them."""
+        """Stops expecting the calls and cancels of some steps.
+
+        Their results stay. Later records give their position in the history as a number of results (`seen`), which
+        includes these.
+        """
         self.calls -= names
         self.cancels -= names

@@ -8,6 +8,12 @@ list of its step calls, cancels and results. `ReplayOrder` works through that li
 - At a result, it hands the result over to the waiting step, and lets the code react before it continues.
 
 When the list is empty, the host has caught up. New results are then also handed over one at a time.
+
+Two kinds of recorded steps need not be called again:
+
+- A *dropped* model call: a deploy has changed the prompt, and no later step has used the old reply. `Replies` knows
+  which calls may be dropped.
+- An *optional* result: the retry of a run has inherited it from the failed run. `OptionalResults` orders these.
 """
 
 import asyncio
@@ -48,12 +54,14 @@ class ReplayOrder(StepsByName):
     ) -> None:
         super().__init__(entries)
         self.replies = replies
+        # Calls `on_reordered` if steps with the same name may get each other's results.
         self.early_calls = EarlyCalls(self.recorded, on_reordered)
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
         self._fatal = fatal
         self._entered = time.monotonic()  # when this host entered the scope
 
+        # The steps that have a cancel or a result in the history. They stay in this set when they are replayed.
         self._ended_in_history = self._history.cancels | self._history.results
         self._history.drop_calls(replies.dropped)
 
@@ -89,6 +97,7 @@ class ReplayOrder(StepsByName):
         return entry is not None and entry.kind != "result"
 
     def call(self, name: str) -> JsonObject:
+        """Records that the code calls a step, and returns extra fields for the step's first `begin` record."""
         self._history.calls.discard(name)
         self.early_calls.call(name, is_early=self._history.is_call_early(name))
         if is_model_call(name):
@@ -104,6 +113,7 @@ class ReplayOrder(StepsByName):
         return fields | self._elapsed_field() | self.replies.take_fields()
 
     def cancel(self, name: str) -> JsonObject | None:
+        """Records that the code cancels a step. Returns the record to store, unless the history has the step's end."""
         self._open_steps.pop(name, None)
         self._history.cancels.discard(name)
         self._advance()
@@ -112,10 +122,12 @@ class ReplayOrder(StepsByName):
         return {"cancelled": name, "seen": self._results_seen} | self._elapsed_field()
 
     def forget(self, name: str) -> None:
+        """Takes a step out of the order, so that the replay does not wait for it."""
         super().forget(name)
         self._advance()
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
+        """Returns when a step may return its stored result, or may run. `finished` says whether it has a result."""
         if name in self._ended_in_history:
             has_result = self._is_next(name) and await self._take_next()
             if not has_result:
@@ -127,22 +139,27 @@ class ReplayOrder(StepsByName):
         del self._open_steps[name]
 
     async def optional_result(self, turn: float) -> None:
+        """Returns when a step may return its optional result. `turn` is the position among such results."""
         await self._optional.wait(turn)
 
     async def new_result(self, name: str) -> None:
+        """Returns when a step may return the result that this host has just stored."""
         async with self._new_result_lock:
             has_result_meanwhile = self._open_steps[name] != self._results_seen
-            if has_result_meanwhile or self.undecided_races:  # the code may still be busy with another result
+            # The code may still be busy with another result, or a race may still be choosing its winner.
+            if has_result_meanwhile or self.undecided_races:
                 await let_code_run()
         del self._open_steps[name]
         self._results_seen += 1
 
     async def handed_over(self) -> None:
+        """Returns when the code has reacted to the results that are stored."""
         await let_code_run()  # a step whose record has just been stored queues for the lock
         async with self._new_result_lock:
             await let_code_run()
 
     async def caught_up(self) -> None:
+        """Returns when the replay has ended."""
         if self._replaying:
             await self._wait(object())  # a key that matches no step
 
@@ -171,7 +188,9 @@ class ReplayOrder(StepsByName):
         self._pausing = True
         try:
             # Yield at least once for a new task: it can be an eager task, whose creator continues only at that yield.
-            if task is not self._last_taker or self._results_seen % _RESULTS_IN_TURN == 0 or has_work(loop):
+            is_new_task = task is not self._last_taker
+            is_time_to_yield = self._results_seen % _RESULTS_IN_TURN == 0
+            if is_new_task or is_time_to_yield or has_work(loop):
                 self._last_taker = task
                 await asyncio.sleep(0)
             if self._fatal.error or has_work(loop):

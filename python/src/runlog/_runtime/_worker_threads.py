@@ -36,7 +36,8 @@ def _serve(queue: SimpleQueue[_Work]) -> None:
         try:
             _do_work(queue.get(timeout=_IDLE_TIME), queue)
         except Empty:
-            with contextlib.suppress(ValueError):  # somebody has just taken this thread
+            # If `idle_thread` has just taken the queue from the list, work is about to come, so the thread goes on.
+            with contextlib.suppress(ValueError):
                 _idle.remove(queue)
                 return
 

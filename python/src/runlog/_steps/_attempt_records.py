@@ -48,12 +48,13 @@ class AttemptRecorder:
 
         # The stored record of a model call may refer to long texts in its events. This host keeps the full record.
         stored = (record | with_text_references(record, events)) if attempt.is_model_call else record
+        # The returned record also has the value's text as `content`, from which a tool's result is read.
         return await self._await_append(record | {"content": text}, self._execution.commit(events, stored))
 
     async def store_failure(self, error_fields: JsonObject) -> JsonObject:
         """Stores the step's final failure."""
         attempt = self._attempt
-        # Later runs look for rejected attachments in the `prompt_mark` of a model call.
+        # `prompt_mark` lists the attachments in the prompt of a model call. Later runs use it to find rejected ones.
         record = attempt.record(**error_fields, **attempt.prompt_mark)
         append = self._execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._await_append(record, append)
@@ -66,9 +67,10 @@ class AttemptRecorder:
             await self._end_inner_steps(None if timeout is None else timeout - measures["tookMs"] / 1000)
             self._remove_notes()
         except BaseException:
-            attempt.abandon()
+            attempt.abandon()  # the attempt gets no record, so this withdraws its messages
             raise
-        until = clock.after(backoff.pause(execution.journal.retry_counts[attempt.name] + 1, error))
+        failures = execution.journal.retry_counts[attempt.name] + 1
+        until = clock.after(backoff.pause(failures, error))
         record = {"retry": attempt.name, **clock.wait_fields(until), **attempt_fields(error), **measures}
         await self._await_append(record, execution.commit(attempt.failure_events(), record))
         execution.journal.add_record(record)

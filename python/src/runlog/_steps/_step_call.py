@@ -3,15 +3,16 @@
 A step ends with an outcome: a record with its value or its error. `StepCall.finish` chooses where that comes from:
 
 1. An earlier host has stored the outcome. The call replays it, in the recorded order.
-2. The step is a tool or must not repeat, and an earlier run has its outcome. That run resumed the same interrupts, and
-   did not complete. The call copies the outcome.
+2. The step is a tool or must not repeat, and an earlier run has its outcome. The call copies it. For example, a run
+   executes an approved tool and then fails. If the user approves again, the new run must not execute the tool twice.
 3. A crash has cut the step off, and the step must not repeat. The call stores that it was interrupted.
 4. Otherwise the subclass produces a new outcome.
 
 `self.order` is the replay order of the calling code's scope, which is the agent or the function of another step. It
 hands results to that code one at a time, in the order of the log: `stored_result` waits for the turn of a replayed
 result, and `new_result` for that of a result that this host has just stored. `execution.fatal` holds the error with
-which the run must fail, and `fatal.check()` raises it if there is one.
+which the run must fail, and `fatal.check()` raises it if there is one. `execution.journal` has what the run's step
+records say.
 """
 
 import asyncio
@@ -67,9 +68,11 @@ class StepCall(ABC):
         # Register the step: for the end of the run, for the decision to release the run, and for races.
         running = open_steps.begin_step(self.name, self._outer)
         execution.waits.activity.begin_step(self.name, of_agent=not self._outer)
+        # The task that calls the step, and the branches of races in which that task runs.
         execution.tasks_around_step[self.name] = (*racers_around.get(), this_task())
         try:
-            # The probe lets a crash test end this host at the step.
+            # The probe lets a crash test end this host at the step. Inside a framework such as LangGraph, steps are
+            # matched only by name, so their order does not count.
             is_ordered = isinstance(self.order, ReplayOrder)
             with execution.held_run.probe.step(self.name, repeat=self._repeat, ordered=is_ordered):
                 return await self._finish_or_record_abort()
@@ -121,7 +124,8 @@ class StepCall(ABC):
     async def _replay_optional_outcome(self) -> Any:
         """Replays an outcome that the retry of a run has inherited as optional: the agent need not call that step.
 
-        Such steps are outside the replay order. But if the node has numbered them with a `turn`, they return in turn.
+        Such steps are outside the replay order. But if the agent races two of them, the same one must win as before. So
+        a node can number their records (the field `turn`), and the steps then return in that order.
         """
         journal = self.execution.journal
         self.order.forget(self.name)
@@ -227,6 +231,7 @@ class StepCall(ABC):
             return failed_result(record)
         if record.get("interrupted") or "error" in record:
             raise error_of(record, self.execution.held_run.run_id, raised)
+        # A tool's record has `result`, and its value is in `content`. Other records have `value`.
         return value_of(record) if "result" in record else _copy_of(record.get("value"))
 
 

@@ -3,7 +3,12 @@
 One task checks all waits whenever something has changed. It ends those that are over, in the order of their times. If
 none is over, it either releases the run (`_idle_release.py`), or keeps it and polls the cluster (`_wait_polling.py`).
 
-A wait is "abandoned" if the code that began it has returned without awaiting it.
+A wait is "abandoned" if the code that began it has returned without awaiting it. It is "checked" once the cluster was
+asked for its message or its child. Its `until` is the time at which it ends at the latest. Its `end_time` is earlier if
+the message or the end of the child (its "event") has come first. Both are milliseconds on the run's clock.
+
+A run takes "slots" in the concurrency limits of its host and of the cluster. It gives them up while it only waits for
+children, which may need the same slots.
 """
 
 import asyncio
@@ -61,6 +66,7 @@ class Waits:
 
     def has_returned(self, surroundings: Surroundings) -> bool:
         """Returns whether the code that has begun a wait has returned or raised."""
+        # `attempts` has the steps around the wait, the innermost first. Without any, the agent itself has begun it.
         return surroundings.attempts[0].returned if surroundings.attempts else self._agent_ended
 
     def end_agent(self, *, returned: bool) -> None:
@@ -168,6 +174,7 @@ class Waits:
         waits = self._waits()
         seconds_left = self.seconds_left
         has_children = any(wait.child_request for wait in waits)
+        # After a result, the host keeps the run for a moment, because the agent may be working outside steps.
         until_release = self._release.seconds_until_allowed(self.activity, has_children=has_children)
         only_waits = self.activity.only_waits(waits)
         if only_waits and await self._release.try_release(waits, seconds_left, has_reacted=until_release <= 0):
@@ -188,6 +195,10 @@ class Waits:
         return _POLLING_PAUSE if is_polling else _LONGEST_PAUSE
 
     def _waits(self) -> list[Wait]:
+        """Returns the open waits, but at most one of those for running children outside steps and frameworks.
+
+        An agent can have thousands of these, and they are all alike for the decision to release the run.
+        """
         return self._open.representatives()
 
     def _due(self, moment: float) -> list[Wait]:

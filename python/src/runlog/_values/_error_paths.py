@@ -54,6 +54,7 @@ def with_location(
 def _unwritable(value: Any, location: Location, write: Callable[[Any], object]) -> Location:
     """Descends into the first part that cannot be written, as deep as possible, and returns its location."""
     seen = set()
+    # The loop ends if no part is rejected, because `value` then stays the same, or if a value contains itself.
     while id(value) not in seen:
         seen.add(id(value))
         for path, part in parts_of(value).items():
@@ -66,6 +67,7 @@ def _unwritable(value: Any, location: Location, write: Callable[[Any], object]) 
 
 
 def _is_rejected(whole: Any, path: str, part: Any, write: Callable[[Any], object]) -> bool:
+    """Reports whether a part cannot be written. A pydantic model writes its fields itself, and `path` names one."""
     try:
         to_text(whole.model_dump(mode="json", include={path[1:]}) if is_model(type(whole)) else write(part))
     except (RecursionError, TypeError, ValueError):

@@ -4,6 +4,9 @@ The conversation has AG-UI messages, and the graph's state has LangChain message
 an input must have only what the state lacks. This module selects those messages and converts them. A reply has
 different ids on the two sides, so replies are compared by their text and their tool calls.
 
+A tool call can have two ids, too. `provider_id` is the one that the model knows. `logged_id` is the one in the log,
+which is a hash if the provider's id is too long.
+
 In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
@@ -201,7 +204,11 @@ def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwis
 
 
 def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
-    """Reports whether the newest tool call with an id has a result, and a call with this id has got `content`."""
+    """Reports whether readers have a result with this content for a call already.
+
+    A model can reuse an id. So the newest call with the id must have a result, and any of the calls with the id must
+    have got `content`.
+    """
     results = [
         message for message in conversation if message["role"] == "tool" and is_call(message["toolCallId"], call_id)
     ]

@@ -18,17 +18,24 @@ from ._record_format import Operation
 async def publish_sibling_messages(
     saver: Saver, live_events: LiveEvents, state_at_interrupt: GraphState, first_after_interrupt: int
 ) -> None:
-    """Replays the history since the interrupt, and publishes the changes that this branch has not seen."""
+    """Goes through the graph's history since the interrupt, and publishes the changes that this branch has not seen.
+
+    A change is one step record with the graph's operations. `first_after_interrupt` is the index of the first change
+    after the interrupt. `live_events` tracks which messages readers have: its `record_` methods only take note of
+    messages, and `of_writes` returns what readers need. That is events for new messages, and corrections for those that
+    a node has edited or removed.
+    """
     store = saver.store
-    branch = set(store.execution.branch["runIds"])
-    republished_in = store.state.republished_in
+    runs_of_branch = set(store.execution.branch["runIds"])
+    republished_in = store.state.republished_in  # by the index of a change: the other runs that have published it
 
     # The messages from before the interrupt are not new.
     for namespace, values in state_at_interrupt.paused_values(store.execution.held_run.thread_id):
         live_events.record_state(namespace, {channel: saver.load(value) for channel, value in values.items()})
 
     for index, change in enumerate(store.history.changes[first_after_interrupt:], first_after_interrupt):
-        is_published = not branch.isdisjoint({change.run_id, *republished_in.get(index, ())})
+        publishing_runs = {change.run_id, *republished_in.get(index, ())}
+        is_published = not runs_of_branch.isdisjoint(publishing_runs)
         update = ReaderUpdate()
         for namespace, task_id, writes in _writes_in(change.operations, saver):
             if is_published:
@@ -49,5 +56,6 @@ def _writes_in(operations: Iterable[Operation], saver: Saver) -> Iterator[tuple[
                 yield namespace, task_id, [(channel, saver.load(value)) for _, channel, value in writes]
             case ["tool_result", call_key, result]:
                 node_namespace = call_key.partition(" ")[0]  # the first part of the call's key
+                # LangGraph joins nested namespaces with `|`. Without its last part, a node's is that of its graph.
                 namespace = node_namespace.rpartition("|")[0]
                 yield namespace, "", [("messages", results_in(saver.load(result)))]

@@ -8,8 +8,9 @@ changes only nodes that have `durable_tools`, and these behave as before outside
 The interrupts of parallel tool calls are raised together, so that a person sees them at once. The limits for users:
 
 - An unhandled exception of one call fails the run.
-- A call that has not begun may run or raise its interrupt only in the next run. This happens if your own wrapper waits
-  or raises an interrupt before `durable_tools`, with `batch`, and in a synchronous subclass of `ToolNode`.
+- If one call raises an interrupt before another has begun, the other may run, or raise its own interrupt, only in the
+  next run. This happens if your own wrapper waits or raises an interrupt before `durable_tools`, with `batch`, and in
+  a synchronous subclass of `ToolNode`.
 - In an async `ToolNode`, a `Command.PARENT` from a tool's inner graph drops the interrupts of the other calls.
 - If your node awaits a `ToolNode` with `handle_tool_errors=True`, the node gets the interrupt as an error result. The
   run pauses when the node returns.
@@ -62,13 +63,14 @@ def durable_tools(
 
     async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
         config, name = request.runtime.config, request.tool_call["name"]
+        # `calls` is the object that runs the tool calls of one `invoke` as steps.
         if (calls := calls_of(config)) is None:  # the graph was not started by `invoke`
             if name in options.no_repeat and isinstance(checkpointer_of(config), Saver):
                 raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
             if current_run.get():
                 warn_once("durable_tools protects the tool %s only if runlog.langgraph.invoke runs its graph", name)
             return await execute(request)
-        with calls.fatal():
+        with calls.fatal():  # an exception ends `invoke`, even if the ToolNode catches it
             options.check()
         return await calls.perform(request, execute, options.no_repeat)
 
@@ -168,7 +170,7 @@ def _run_sync_node(run: Callable[..., Any], input: Any, config: RunnableConfig, 
     """Calls `run`, the original function of a ToolNode. Then it raises the interrupts of all tool calls together."""
     if (calls := calls_of(config)) is None:
         return run(input, config, **arguments)
-    require_thread(calls.loop)
+    require_thread(calls.loop)  # raises in the run's event loop, which the tool calls would block
     deferred: list[GraphInterrupt] = []
     token = _deferred_interrupts.set(deferred)
     try:

@@ -24,7 +24,7 @@ def without_workers(input: Sequence[Any], state: Sequence[Any], should_drop: Cal
 
     A reply stays if a graph node has put it into the chat, whose messages are in `state`.
     """
-    is_in_chat = _lookup_in(state)
+    is_in_chat = _membership_test(state)
     kept: list[Any] = []
     dropped_calls: set[str] = set()
     for message in input:
@@ -43,12 +43,12 @@ def is_from_worker(message: JsonObject) -> bool:
 
     The mark can be on the message itself, or on one of its tool calls.
     """
-    parts = dicts_in([message], message.get("toolCalls"))
-    return is_from_subagent(message) or any(_MARK in object_in(part, "metadata") for part in parts)
+    message_and_calls = dicts_in([message], message.get("toolCalls"))
+    return is_from_subagent(message) or any(_MARK in object_in(holder, "metadata") for holder in message_and_calls)
 
 
-def _lookup_in(state: Sequence[Any]) -> Callable[[JsonObject], bool]:
+def _membership_test(state: Sequence[Any]) -> Callable[[JsonObject], bool]:
     """Returns a function that reports whether a state has a reply of the transcript."""
     replies = [message for message in state if isinstance(message, BaseMessage)]
-    ids = {message.get("id") for message in dicts_in(state)}
+    ids = {message.get("id") for message in dicts_in(state)}  # a state can also have its messages as plain dicts
     return lambda message: message.get("id") in ids or any(is_same_reply(message, reply) for reply in replies)

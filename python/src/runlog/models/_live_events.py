@@ -10,6 +10,8 @@ from .._api_types import JsonObject
 from .._lease._live_message import LiveMessage
 from .._step import Attempt
 
+# Anthropic signs a thinking block together with the prompt before it, and rejects the block after any other prompt. Two
+# digests in the metadata of a reasoning message let a later run find out whether its prompt is still the same.
 SIGNED_AFTER = "runlog.signedAfter"
 """The field of a reasoning message's metadata with the digest of the messages before it."""
 SIGNED_WITH = "runlog.signedWith"
@@ -48,7 +50,8 @@ class LiveEvents:
     def signature(self, value: str, part: Hashable, digests: Callable[[], JsonObject], *, is_redacted: bool) -> None:
         """Stores the signature that Anthropic needs to accept its thinking in later runs.
 
-        It goes where the server's export for Anthropic reads it.
+        It goes where the server's export for Anthropic reads it. `digests` returns the fields `SIGNED_AFTER` and
+        `SIGNED_WITH`. If the thinking is redacted, `value` is its encrypted data.
         """
         if not self._attempt:
             return
@@ -72,7 +75,7 @@ class LiveEvents:
             self._text_part = object()  # equals no `part`, so later text begins another message
 
     def next_id(self) -> str:
-        """Returns the id for a message that follows all texts."""
+        """Reserves and returns the id for a further message, which follows all texts so far."""
         self._message_count += 1
         return f"{self._first_id}-{self._message_count}"
 

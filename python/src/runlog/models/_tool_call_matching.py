@@ -1,9 +1,18 @@
 """Finds the tool call of the current run for which a library invokes a durable tool.
 
-It matches by the call's id if the library has passed one, and otherwise by name and arguments. A tool call is "free"
-until an invocation "takes" it, by beginning the step that is named after the call.
+A *durable tool* is a function of the user that runs as a step. A *tool call* is what a model's reply asks for. An
+*invocation* is one call of that function by a library, which may not say which tool call it serves.
 
-No call must get a wrong result. So an ambiguous invocation gets a step whose result is not part of the conversation.
+This module matches by the call's id if the library has passed one, and otherwise by name and arguments. A tool call is
+*free* until an invocation *takes* it, by beginning the step that is named after the call. A call has two ids: `id` in
+the log, and `sent_id`, which the library knows. It is *silent* if its reply is kept out of the conversation.
+
+An invocation runs as one of three steps:
+
+- The step of a call (`call.step`), if the match is certain. That call gets the result, unless it is silent.
+- The ambiguous step, if the match is not certain. No call gets the result, because none must get a wrong one.
+- Its `standalone_step`, if no call matches.
+
 In a replay, the choice of the earlier host stays.
 """
 
@@ -74,12 +83,14 @@ class ToolCallMatcher:
         That happens when a program calls the model in one step, and runs the tool outside that step.
         """
         # A tool has its own conversation, so it takes no such call. Neither does code inside a framework's adapter.
+        # There, `scope()` names the framework's running part, such as a node of a graph.
         if self._scopes.is_in_tool() or current_framework.get().scope():
             return None
         call_id = self._invocation.call_id
         if not call_id or not self._is_in_conversation(call_id) or any(map(self._has_same_id, enclosing_calls)):
             return None
         name = self._invocation.name
+        # Only the id and the name of that call are known here.
         call = ExpectedCall(call_id, call_id, name, arguments="", is_silent=False, reply=None, delivered_at=0)
         return None if self._has_result_from_elsewhere(call) else call
 
@@ -123,7 +134,11 @@ class ToolCallMatcher:
         return competitors
 
     def _fits_as_well(self, call: ExpectedCall, best_distance: Distance) -> bool:
-        """After an inexact match, any call fits as well that explains as many of the invocation's arguments."""
+        """Returns whether a call fits as well as the best one.
+
+        After an exact match, it must be exact, too. Otherwise it must explain as many of the invocation's arguments:
+        `extra` counts the values in the invocation that the call lacks.
+        """
         distance = self._invocation.distance_to(call)
         return distance.is_exact if best_distance.is_exact else distance.extra <= best_distance.extra
 
@@ -137,6 +152,7 @@ class ToolCallMatcher:
 
     def _reject_if_interrupted(self, call: ExpectedCall) -> None:
         """Raises if this run has raised an interrupt about the call. Only a later run can have the approval."""
+        # The notes are what the run will add to its RUN_FINISHED, including its interrupts.
         for note in self._execution.notes:
             if note.get("interrupt", {}).get("toolCallId") == (call.sent_id or call.id):
                 raise not_approved_error(call.id, "pending")

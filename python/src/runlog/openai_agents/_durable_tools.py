@@ -7,8 +7,10 @@ The step stores the call's `Outcome`: its output, and what it has changed in the
 | the output is held back from readers           | `{HELD: outcome}` |                         |
 | an inner agent, which readers never see        | the outcome       |                         |
 
-An output is held back if a guardrail can still replace it, or if the tool has paused. An inner agent is one that runs
-inside a tool.
+An output is held back if a guardrail can still replace it, or if the tool has paused: it runs an agent that waits for
+an approval. An inner agent is one that runs inside a tool.
+
+`invocation.delayed_events` publishes a held output later. Only the top-level agent has that object.
 """
 
 import copy
@@ -45,7 +47,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
         return await _Call(invocation, tool, context, arguments).perform()
 
     durable = copy.copy(tool)
-    durable.on_invoke_tool = invocation.own(invoke)
+    durable.on_invoke_tool = invocation.own(invoke)  # marks the function, so that it is not wrapped a second time
     durable.needs_approval = _approval_rule(tool)
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
     durable.tool_input_guardrails = durable_guardrails(invocation, tool.tool_input_guardrails)
@@ -74,7 +76,7 @@ class _Call:
 
     def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
         self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
-        self._id = invocation.id_of_step(context.tool_call_id)
+        self._id = invocation.id_of_step(context.tool_call_id)  # the call's id, or its hash if it is too long
         self._sdk_state = ToolCallState(tool, context)
         self._has_run_here = False
         self._output: Any = None  # the original object, if the tool has run on this host
@@ -151,6 +153,7 @@ class _Call:
             # The step then stores no TOOL_CALL_RESULT. `delayed_events` gives the call its result later.
             attempt.withholds_result = True
             return {HELD: {"output": json_output, "metadata": attempt.result_metadata, **details}}
+        # A field `usage` would add to the run's total, but the tool's inner model steps have counted these tokens.
         for name, value in details.items():
             attempt.record_fields[INNER_USAGE if name == "usage" else name] = value
         return json_output
@@ -182,5 +185,5 @@ class _Call:
 def _text_for_model(failure: StepFailed) -> str | None:
     """Describes a step that has timed out, or was cut off and must not repeat. It returns None for other failures."""
     if isinstance(failure, StepInterrupted):
-        return TIMED_OUT if failure.code else INTERRUPTED
+        return TIMED_OUT if failure.code else INTERRUPTED  # it has a code after a timeout, and none after a crash
     return str(failure) if failure.code == STEP_TIMEOUT else None

@@ -3,6 +3,9 @@
 The guardrails of agents and of tools differ. One of an agent gets the context as its first argument, and returns
 `tripwire_triggered`. One of a tool gets an object with the context, and returns a `behavior`. The step stores either
 as `verdict`.
+
+An `Invocation` is the state of one call of the SDK's `Runner`. An inner agent is one that a tool, a handoff or a
+guardrail runs. That code is the invocation's `caller`.
 """
 
 import copy
@@ -30,7 +33,10 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
-    """Returns a copy of a guardrail whose function runs as a step. Such a copy is returned as it is."""
+    """Returns a copy of a guardrail whose function runs as a step.
+
+    `invocation.own` marks that function, so a guardrail that is such a copy already is returned as it is.
+    """
     if invocation.owns(guardrail.guardrail_function):
         return guardrail
     label = guardrail.get_name()
@@ -38,25 +44,33 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
     async def check_once(*arguments: Any) -> Any:
         wrapper = arguments[0] if is_agent_guardrail else arguments[0].context
+        # `escape` encodes each `%` in the names of the user's steps, so none of them can have this name.
         name = f"%guardrail:{escape(label)}" + ("" if is_agent_guardrail else f":{escape(wrapper.tool_call_id)}")
-        outputs = []  # gets the original output if the guardrail runs on this host
+        local_outputs = []  # gets the original output if the guardrail runs on this host, and stays empty in a replay
 
         async def work(_: Attempt) -> JsonObject:
             output = await await_if_needed(guardrail.guardrail_function(*arguments))
-            outputs.append(output)
-            outcome = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
-            return {"verdict": outcome, **encoded(output.output_info)}
+            local_outputs.append(output)
+            verdict = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
+            return {"verdict": verdict, **encoded(output.output_info)}
 
-        # Run without a step if an inner agent has outlived its tool, or if the replayed history has no such step.
-        if invocation.caller.ended or await in_loop(invocation.execution.held_run.loop, _was_no_step(invocation, name)):
+        # An inner agent can outlive its caller, and no step can begin then. A replay must not add a step either.
+        runs_without_step = invocation.caller.ended or await in_loop(
+            invocation.execution.held_run.loop, _skip_step_if_unrecorded(invocation, name)
+        )
+        if runs_without_step:
             return await await_if_needed(guardrail.guardrail_function(*arguments))
         value = await invocation.step(name, work, label=label, context=wrapper.context)
-        kind = GuardrailFunctionOutput if is_agent_guardrail else ToolGuardrailFunctionOutput
-        return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])
+        if local_outputs:
+            return local_outputs[0]
+        output_class = GuardrailFunctionOutput if is_agent_guardrail else ToolGuardrailFunctionOutput
+        output_info = decoded(value, otherwise=None)
+        return output_class(output_info, value["verdict"])
 
     async def check_input(*arguments: Any) -> Any:
         """Also reports a pass to the gate that hides the first reply until all input guardrails have passed."""
         output = await check_once(*arguments)
+        # Only the top-level agent has `delayed_events`, which holds its events back from readers.
         if invocation.delayed_events and not output.tripwire_triggered:
             invocation.delayed_events.input_gate.record_pass()
         return output
@@ -67,8 +81,11 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
     return copied
 
 
-async def _was_no_step(invocation: Invocation, name: str) -> bool:
-    """Reports whether an earlier version of this package has run this guardrail without a step."""
+async def _skip_step_if_unrecorded(invocation: Invocation, name: str) -> bool:
+    """Reports whether an earlier version of this package has run this guardrail without a step.
+
+    If so, it uses up the number that the step would get, such as the 1 in `NAME#1`.
+    """
     # `is_next` is False if this host is still replaying, and the records lack this step.
     if invocation.execution.scopes.is_next(invocation.prefix + name):
         return False

@@ -2,6 +2,9 @@
 
 A reply that this adapter has stored has a "layout" in its metadata: the list of its original items, without their
 texts. With it, the exact items are rebuilt. Other replies are converted to plain items.
+
+`own_metadata` returns this adapter's part of the metadata of a message or a call. It has the fields of the original
+item for which AG-UI has no field, such as `id` and `phase`.
 """
 
 import json
@@ -22,7 +25,11 @@ from ._tool_output_codec import for_the_model
 def input_items(
     messages: list[JsonObject], stored: Mapping[str, JsonObject] | None = None, *, reasoning_ids: bool = True
 ) -> list[Any]:
-    """Converts AG-UI messages. Each call gets a result. `stored` has the items to which their layouts refer."""
+    """Converts AG-UI messages. Each call gets a result.
+
+    `stored` has the items to which layouts refer, and which only step records contain. `reasoning_ids` is False if the
+    SDK's `reasoning_item_id_policy` is "omit".
+    """
     results = {message["toolCallId"]: message for message in messages if message["role"] == "tool"}
     reasoning = _reasoning_by_reply_id(messages)
     items: list[JsonObject] = []
@@ -133,8 +140,10 @@ def _part(part: JsonObject) -> JsonObject:
     if source["type"] == "data":
         value = f"data:{source.get('mimeType', 'application/octet-stream')};base64,{value}"
     if kind == "image":
-        return {"type": "input_image", "detail": "auto", "file_id" if source["type"] == "file" else "image_url": value}
+        field = "file_id" if source["type"] == "file" else "image_url"
+        return {"type": "input_image", "detail": "auto", field: value}
     if source["type"] == "data":
         name = part.get("filename") or (part.get("metadata") or {}).get("filename") or kind
         return {"type": "input_file", "file_data": value, "filename": name}
-    return {"type": "input_file", "file_id" if source["type"] == "file" else "file_url": value}
+    field = "file_id" if source["type"] == "file" else "file_url"
+    return {"type": "input_file", field: value}

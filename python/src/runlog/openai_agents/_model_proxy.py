@@ -34,7 +34,7 @@ class ModelProxy(Model):
         return self.__copy__()
 
     def belongs_to(self, invocation: Invocation) -> bool:
-        """Returns whether the calls are steps of an invocation."""
+        """Returns whether this proxy was made for an invocation, which is one call of the SDK's `Runner`."""
         return self._invocation is invocation
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:

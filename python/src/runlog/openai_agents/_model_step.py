@@ -1,7 +1,7 @@
 """Runs a model call as a step, or replays its stored reply.
 
 Steps run in the event loop of the host. An agent inside a tool can have an event loop of its own, so the model call
-itself goes back to the loop of its caller.
+itself goes back to the loop of its caller. Such an agent is called an inner agent.
 """
 
 import asyncio
@@ -56,7 +56,10 @@ class ModelStep:
         return bool(self._streams)
 
     async def run(self) -> JsonObject:
-        """Returns the model's reply, as the value of the step."""
+        """Returns the model's reply, as the value of the step.
+
+        It also puts the reply's function calls into `invocation.calls`, where a handoff looks up the id of its call.
+        """
         reply: JsonObject = await in_loop(self._execution.held_run.loop, self._perform())
         self._invocation.calls = [item for item in response_of(reply).output if item.type == "function_call"]
         return reply
@@ -66,6 +69,7 @@ class ModelStep:
         attempts = 2 if self._invocation.is_top_level else 1
         backoff = Backoff(attempts=attempts, delay=0, when=lambda _: self._streams[-1].is_broken)
         while True:
+            # `recall` gets the step's record if an earlier host has stored it.
             options = StepOptions(backoff=backoff, recall=self._count_tokens_of_old_record)
             try:
                 return await perform(self._execution, self._name, self._attempt, options)
@@ -75,11 +79,13 @@ class ModelStep:
 
     def _may_call_again(self) -> bool:
         """A replayed failure leads to a new model call, unless the earlier host went on with other steps after it."""
+        # `is_next` is true if the replay is over, or if the earlier host has called the model again, too.
         return not self.has_called_model and self._execution.scopes.is_next(self._name)
 
     async def _attempt(self, step: Step) -> JsonObject:
-        attempt = step._work
-        attempt.is_model_call = True  # so a durable transport adds no step of its own
+        attempt = step._work  # the Attempt behind the public Step, which collects the fields of the record
+        # The model's HTTP client can use `transport_for`, which makes each request a step. This flag prevents that.
+        attempt.is_model_call = True
         if self._invocation.caller.stores_instructions:
             self._execution.store_instructions(attempt.name, _request_body_of(self._model, self._request))
         # The "mark" names the prompt's attachments in the record. Later runs read it to find those that were rejected.
@@ -95,6 +101,7 @@ class ModelStep:
 
     def _count_tokens_of_old_record(self, record: JsonObject) -> None:
         """Counts the tokens of a step from an older version of this package, which has them only in its value."""
+        # Newer versions write `tookMs`. `retried` marks a record of a failed run, whose tokens do not count here.
         is_from_older_version = not record.keys() & {"tookMs", "retried"}
         reply = record.get("value")
         if is_from_older_version and reply and reply["usage"]:
@@ -102,7 +109,7 @@ class ModelStep:
 
 
 def _request_body_of(model: Model, request: ModelArguments) -> JsonObject:
-    """Returns a call of a model in the form of a provider's request."""
+    """Returns a call of a model in the form of a provider's request, which `store_instructions` reads."""
     names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
     given = dict(zip(names, request.positional, strict=False)) | request.named
     tools = [*(tool.name for tool in given["tools"]), *(handoff.tool_name for handoff in given["handoffs"])]

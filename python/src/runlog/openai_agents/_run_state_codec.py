@@ -33,7 +33,7 @@ class Paused:
 def dump_state(state: RunState[Any]) -> str:
     """Returns a state without the user's context. It is compressed, because it has each item several times."""
     data = state.to_json(context_serializer=lambda _: {}, strict_context=True)
-    _correct(data, state)
+    _fix_up_json(data, state)
     text = json.dumps(data, default=lambda value: to_jsonable_python(value, fallback=str))
     return base64.b64encode(zlib.compress(text.encode())).decode()
 
@@ -55,11 +55,11 @@ def paused_tools(state: RunState[Any]) -> dict[str, Any]:
     return {id: result for id, result in inner_results(state).items() if result and result.interruptions}
 
 
-def _correct(data: JsonObject, state: RunState[Any]) -> None:
-    """Corrects the JSON of a state, and that of its inner agents, before it is stored."""
+def _fix_up_json(data: JsonObject, state: RunState[Any]) -> None:
+    """Changes the JSON of a state, and that of its inner agents, where the SDK's own form must not be stored."""
     data["context"]["context"] = {}  # the SDK ignores the serializer if the context is a dict
     data["original_input"] = original_input(state)  # the SDK's form of assistant messages fails with Chat Completions
     paused = paused_tools(state)
     for call in (data["last_processed_response"] or {}).get("functions", ()):
         if "agent_run_state" in call:
-            _correct(call["agent_run_state"], paused[call["tool_call"]["call_id"]].to_state())
+            _fix_up_json(call["agent_run_state"], paused[call["tool_call"]["call_id"]].to_state())

@@ -32,18 +32,19 @@ class SteeringMessages:
         self._results: dict[str, JsonObject] = {}
 
     def continue_with(self, later_messages: list[JsonObject], conversation: list[JsonObject]) -> None:
-        """Prepares for a stored RunState. The messages after its interrupt go into the next model call.
+        """Prepares to continue a stored RunState, which is the SDK's snapshot of an agent that waits for approvals.
 
-        The state has a placeholder for each older tool call that was approved only after the state was stored. The
-        conversation has the real results of these calls.
+        `later_messages` have come after its interrupt, and go into the next model call. If an older tool call had no
+        result when the state was stored, the state has `MISSING_RESULT` for it. That call can have been approved and
+        executed since, so its real result is taken from `conversation`.
         """
         self.waiting = later_messages
         self._results = result_items(conversation)
 
     async def insert_into(self, input: list[Any], context: Any) -> list[Any]:
         """Returns the SDK's input with all these messages. It raises if a guardrail rejects new ones."""
-        inbox = self.waiting + await self._read_inbox()
-        new = input_items(inbox)
+        new_user_messages = self.waiting + await self._read_inbox()
+        new = input_items(new_user_messages)
         self.waiting = []
         if new:
             # Remember the position by the last item, and by how often the input has that item, because items can

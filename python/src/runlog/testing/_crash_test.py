@@ -78,7 +78,8 @@ async def crash_test(
     - `concurrency` is the most runs at a time. Use 1 if the agents share variables.
     - `timeout` is how long one run may work.
 
-    It finds steps in a loop over a set of strings, but not in a loop over a list that was made from such a set.
+    The test also fails if the agent calls steps in a loop over a set of strings, whose order differs in each process.
+    It does not notice a loop over a list that was made from such a set.
     """
     _check_options(create, answer, status, concurrency)
     fields = input_fields({} if input is None else input, agent, metadata)
@@ -88,7 +89,8 @@ async def crash_test(
     tested = AgentUnderTest(create, agent, input, fields["metadata"], answer, agents or {}, summarize)
     seconds = seconds_of(timeout, "timeout")
     async with TestCluster() as cluster:
-        scheduler = TrialScheduler(cluster, await jump(cluster.url, 0), seconds)
+        now = await jump(cluster.url, 0)  # a jump by 0 seconds only reads the cluster's time
+        scheduler = TrialScheduler(cluster, now, seconds)
         try:
             test = _CrashTest(scheduler, lambda dies_at: Trial(cluster.log, tested, dies_at))
             return CrashTestResult(await test.run(concurrency, status))
@@ -130,7 +132,7 @@ class _CrashTest:
         trial = self._new_trial(lambda _: False)
         await self._scheduler.start([trial])
         ending = (await self._scheduler.endings())[trial]
-        if isinstance(ending, str):
+        if isinstance(ending, str):  # instead of a report, a text that says why the run does not end
             raise CrashTestFailed(f"The run does not end.\n{ending}")
         for probe in trial.probes:
             if step := probe.set_loops.step_in_loop:
@@ -144,7 +146,10 @@ class _CrashTest:
         return trial, ending
 
     def _trial_for_each_point(self, points: list[CrashPoint], second_points: list[CrashPoint]) -> Iterator[Trial]:
-        """Takes the points of both trials without a crash. It creates each new trial only when that is needed."""
+        """Returns one trial for each crash point of the first trial. It creates each only when that is needed.
+
+        A point's `part` names its step. Only a name that both trials without a crash have can identify a point.
+        """
         fixed_parts = {point.part for point in points} & {point.part for point in second_points}
         point_ids = [*map(CrashPointIds(fixed_parts).next_id, points)]
         return (self._new_trial(CrashPointIds(fixed_parts).matcher_for(point_id)) for point_id in point_ids)

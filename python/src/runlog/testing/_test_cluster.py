@@ -55,6 +55,7 @@ class TestCluster:
         loop = asyncio.get_running_loop()
         _need_moving_clock()
         if loop not in self._clients:
+            # A run stays with its host for ten minutes, also if that host does not renew its lease.
             client = Client(self.url, lease=600, takeover=600)
             self._clients[loop] = client, loop.create_task(_keep_open(client, self))
         return self._clients[loop][0]
@@ -107,13 +108,14 @@ def test_cluster() -> TestCluster:
     return TestCluster()
 
 
-vars(test_cluster)["__test__"] = False
+vars(test_cluster)["__test__"] = False  # pytest would collect it, because of its name
 
 
 async def jump(url: str, seconds: float) -> float:
     """Moves the time of a node, and returns the new time in seconds since 1970."""
     _need_moving_clock()
-    # The client would repeat a failed request, and so skip twice. A test can have mocked httpx.
+    # This uses a connection of its own. `Client` would repeat a failed request, and so skip twice. And httpx can be
+    # mocked by the test.
     connections = Connections(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
     try:
         body = json.dumps({"ms": milliseconds(seconds)}).encode()
