@@ -1,6 +1,9 @@
 // A request of a chat can edit or regenerate earlier messages. So it needs a plan, which says which messages of the log
 // stay and which are new. The rules are those of posted-messages-plan.js, and this file applies them to UI messages of
 // the AI SDK.
+//
+// In this file, `logged` is a branch of the log as UI messages. A `BranchRewrite` has them, and finds where a new
+// branch must begin.
 import { readPlan } from "../client/posted-messages-requests.js";
 import { readBranch } from "../cluster/history.js";
 import { BranchRewrite } from "./branch-rewrite.js";
@@ -14,7 +17,11 @@ import { chosenReplyIds } from "./reply-identity.js";
 /** @typedef {import("../conversation/posted-messages-plan.js").Plan<BranchRewrite>} Plan */
 
 /**
- * Plans how the request changes the thread.
+ * Plans how the request changes the thread. The plan compares the frontend's `messages` with the newest branch.
+ *
+ * Of the request's other fields, `shown` has all messages of the frontend if it has posted only the last one, and
+ * `loaded` is the part of the thread that it has. `edit` applies its edits to the logged messages, and `endIn` finds
+ * its last message among them. `oldChat` returns the messages that an empty thread imports.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread
@@ -23,25 +30,27 @@ export async function planFor({ _nodes: nodes }, { messages, shown = messages, l
   const last = messages.at(-1);
   /** @type {import("../conversation/posted-messages-plan.js").List} */
   const list = {
+    // If the list ends with a reply, the user sends no new message.
     sending: last.role === "assistant" ? [] : [last],
     earlier: messages.slice(0, -1),
     oldChat,
     endIn: (logged) => endIn?.(logged),
-    // Compares the last message with its copy in the queue. `answerId`, in the copy's `metadata["ai-sdk"]`, is the id
-    // that was chosen for the reply.
+    // The last message can already be in the thread's queue, where messages wait while a run is active. This compares
+    // the two. `answerId`, in the queued copy's `metadata["ai-sdk"]`, is the id that was chosen for the reply.
     compare(queued) {
       if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
       return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
     },
-    // Only the last logged reply can get tool outputs.
+    // Returns the outputs of the frontend's tools, each with the reply that has made the call (`caller`). Only the
+    // last logged reply can get outputs.
     resultsFor: ({ logged }) =>
       logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
   };
   return readPlan(
     nodes,
     list,
-    // Logged turns after the end of the list are removed only if the caller can find that end. Any open call may get an
-    // output, and a user message cancels all open interrupts.
+    // Logged turns after the end of the list are removed only if the request has `endIn`, which finds that end. Any
+    // open tool call may get an output, and a user message cancels all open interrupts.
     { removesTurns: endIn ? "always" : "never", resultsForCalls: "open", dismissesInterrupts: true },
     {
       thread,

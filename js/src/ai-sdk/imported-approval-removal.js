@@ -24,7 +24,8 @@ export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
   const hasInterrupt = (/** @type {any} */ { approval }) =>
     interrupts.some(({ interruptId }) => interruptId === approval?.id);
   const isApprovedWithoutInterrupt = (/** @type {any} */ part) => {
-    // An import denies open calls, so the state of such a call can also be `output-denied`.
+    // `part` is from the conversation, and `frontendPart` is the same call in `replyMessage`, with the user's decision.
+    // An import denies open calls, so the state of `part` can also be `output-denied`.
     const frontendPart =
       ["approval-responded", "output-denied"].includes(part.state) && sameCall(replyMessage.parts, part);
     return (
@@ -43,12 +44,13 @@ export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
   const kept = others.some((/** @type {any} */ { toolCallId }) => toolCallId) ? others : [];
   const parts = [...last.parts.slice(0, start), ...kept];
   // If the reply is now empty, it is dropped, and the user message stores its id for the new reply.
-  const end = parts.some(({ type }) => type !== "step-start")
+  const lastTurn = parts.some(({ type }) => type !== "step-start")
     ? [userMessage, { ...last, parts }]
     : [withReplyId(userMessage, last.id)];
   return {
-    messages: [...messages.slice(0, -2), ...end],
+    messages: [...messages.slice(0, -2), ...lastTurn],
     parts,
+    // The frontend drops the parts of the last model call, and then gets those again that stay.
     first: [{ type: "reset-step" }, ...earlierChunks(kept)],
   };
 }

@@ -80,7 +80,10 @@ export class AgentLoop {
    * Whether the SDK has a timeout for single tools. If so, the abort of a tool's signal must not end the whole loop.
    */
   limitsTools = false;
-  /** Whether the model must not be called, because its reply would close a call that waits for an approval. */
+  /**
+   * Whether the model must not be called. That is so if this run only closes older interrupts, while the newest tool
+   * call still waits for its approval. A reply of the model would close that call.
+   */
   isIdle = false;
 
   /**

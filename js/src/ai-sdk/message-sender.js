@@ -1,6 +1,9 @@
 // `useChat` gives the chat transport its whole list of messages with each request. This file finds what is new or
 // edited in that list, and creates the run for it. Edits are the differences from the chat's baseline, which records
 // the messages that the chat was last given (message-baseline.js).
+//
+// A chat is *watched* if the app has called `watch`, which loads the thread's history into it and keeps it up to date.
+// `Edits` has the chat's messages (`shown`), and says which of them are `added` or `changed`.
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { send } from "./chat-request-to-run.js";
@@ -71,7 +74,8 @@ export class MessageSender {
         },
         (error) => {
           for (const { id } of suspectMessages(userMessages, error)) this.#rejectedIds.add(id);
-          // A rejected user message stays in the chat. A rejected edit brings back the messages that followed it.
+          // A rejected user message stays in the chat. If it was an edit, the chat has dropped the messages after it.
+          // With its id, `undo` cuts the baseline there, so the next request does not remove those from the log.
           undo(last?.role === "user" ? last.id : undefined);
           throw error;
         },
@@ -103,6 +107,7 @@ export class MessageSender {
     const isWatched = watchers.size > 0;
     const isLoading = [...watchers].some(({ view }) => !view.hasLoaded);
     const last = edits.shown.at(-1);
+    // A list that ends with a user message that is neither new nor changed asks for a new reply to that message.
     const regenerates = isUnchangedUserMessage(last, edits);
     return async (/** @type {any[]} */ logged, /** @type {Thread} */ thread) => {
       if (regenerates && !logged.some(({ id }) => id === last?.id) && (await wasDeleted(nodes, thread))) {
@@ -110,10 +115,12 @@ export class MessageSender {
       }
       // An unwatched chat may have no baseline, so its edits are found by a comparison with the log.
       if (!isWatched) compareWithLog(edits, logged);
-      // The chat has not got its history yet. Its initial messages are no edits of a thread that has begun.
+      // The chat has not got its history yet, so it has the app's initial messages, such as a greeting. If the thread
+      // has begun, these do not count as added.
       if (isLoading && logged.length > 0) dropInitial(edits);
-      // A frontend can load messages from elsewhere. If the thread was deleted, sending them would bring it back, so
-      // they are dropped.
+      // The app can have loaded the chat's messages from elsewhere. If the thread was deleted, sending them would bring
+      // it back, so they are dropped. A watched chat can have such messages only while it loads. An unwatched one can
+      // have them until its first run, and whenever the log is empty.
       const mayBeOld = isWatched ? isLoading : !this.#hasSent || logged.length === 0;
       if (mayBeOld && addsHistoryTo(edits, logged) && (await wasDeleted(nodes, thread))) edits.added.clear();
       return edits.apply(logged);

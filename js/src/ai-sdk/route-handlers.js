@@ -44,7 +44,7 @@ export async function chatResponse(log, posted, options = {}) {
     sendSources,
     onError,
     redactToolErrors,
-    ...asking
+    ...askOptions
   } = checkOptions("chatResponse", options);
   checkName("answerId", answerId);
   const hide = createFilter({ sendReasoning, sendSources, onError, redactToolErrors });
@@ -56,13 +56,16 @@ export async function chatResponse(log, posted, options = {}) {
   try {
     const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags });
     const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) =>
-      send(log, { ...request, body, signal, asking: { ...asking, onBusy } }, thread),
+      send(log, { ...request, body, signal, asking: { ...askOptions, onBusy } }, thread),
     );
+    // The app's signal `stopWith` cancels the run, also if it has aborted while the message was being sent.
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);
+    // The stream gets no abort signal, and the default options.
     return responseOf(await new ChatRequests(log, request.chatId).stream(Promise.resolve(reply), undefined, {}), hide);
   } catch (error) {
+    // A `Refusal` is a mistake of the frontend, and has its own status. 413 is for an error that has none.
     if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
       return new Response(error.message, { status: error.status ?? 413 });
     if (hasCode(error, "interrupt_outdated", "interrupt_not_pending"))
@@ -77,19 +80,20 @@ export async function chatResponse(log, posted, options = {}) {
  * @param {import("../../ai-sdk.js").ResumeResponseOptions} [options]
  */
 export async function resumeResponse(log, id, options) {
+  // `lacks` is the id of a reply that the frontend is missing.
   const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
   const hide = createFilter(hidden);
   if (typeof (lacks ?? "") !== "string") throw optionError("lacks", "the id of a message", lacks);
   const respond = (/** @type {ReadableStream | null} */ chunks) => {
-    // The usual 204 would clear the frontend's error.
+    // The requested reply has no stream. The usual 204 would clear the frontend's error.
     if (lacks && !chunks) return new Response("This reply is not available. Reload the chat.", { status: 404 });
     return responseOf(chunks, hide);
   };
   return inChat(log, id, { waitMs, signal }, (thread) => {
-    const conversation = new ChatRequests(log, id);
-    if (!lacks) return conversation.resume(undefined, endedWithinMs);
-    // `lacks` names a reply that the frontend is missing. It is streamed from its start.
-    return conversation.stream(replyFor(conversation, thread, lacks), undefined, { replays: true });
+    const requests = new ChatRequests(log, id);
+    if (!lacks) return requests.resume(undefined, endedWithinMs);
+    // The missing reply is streamed from its start.
+    return requests.stream(replyFor(requests, thread, lacks), undefined, { replays: true });
   }).then(respond, (error) => unavailable(error, waitMs));
 }
 
@@ -109,14 +113,14 @@ export async function stopChat(log, id, options) {
  * @template T
  * @param {Client} log
  * @param {string} id
- * @param {import("../../ai-sdk.js").WaitOptions} bound
+ * @param {import("../../ai-sdk.js").WaitOptions} waitOptions
  * @param {(thread: import("../types.js").Thread, signal: AbortSignal) => Promise<T>} work
  */
-function inChat(log, id, bound, work) {
+function inChat(log, id, waitOptions, work) {
   checkName("the id of a chat", id ?? null);
   // `inCluster` adds the tenant's prefix.
   const threadId = log._tenant.inCluster(id);
-  return unlessDown(log._nodes, threadId, bound, async (signal) =>
+  return unlessDown(log._nodes, threadId, waitOptions, async (signal) =>
     work(await afterHandover(log, threadId, signal), signal),
   );
 }
@@ -144,6 +148,7 @@ async function afterHandover(log, threadId, signal) {
     const thread = await readThread(log._nodes, threadId, { signal });
     const [run] = thread.runs;
     if (!thread.queued?.length || !run?.cancelRequested || run.ended) return thread;
+    // Wait for the end of the cancelled run: a tail ends with its run.
     for await (const _ of tail(log._nodes, run.runId, { after: run.tail - 1, signal }));
   }
 }
@@ -162,6 +167,7 @@ function responseOf(chunks, hide) {
     new ReadableStream({
       async pull(out) {
         const write = (/** @type {string} */ line) => out.enqueue(encoder.encode(`${line}\n\n`));
+        // In server-sent events, a line that begins with ":" is a comment.
         const heartbeat = setInterval(write, heartbeatMs, ":");
         const { done, value } = await reader.read().finally(() => clearInterval(heartbeat));
         write(`data: ${done ? "[DONE]" : JSON.stringify(value)}`);

@@ -1,5 +1,8 @@
 // Handles a call of `submit` that has decisions on interrupts, such as the approval of a tool call. The decisions come
 // from a frontend, which can be stale, and whose edits must not be trusted.
+//
+// The frontend also posts its `list` of messages: `list.sending` are the new ones at its end, and `list.earlier` all
+// others. A *plan* compares that list with the log: which tool results are new, and which turns an edit replaces.
 import { readBranch, readThread } from "../cluster/history.js";
 import { isUser } from "../conversation/turns.js";
 import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
@@ -9,8 +12,8 @@ import { readAndPlan, createRun } from "./submit-request.js";
 /** @import { Input, Request } from "./submit-request.js" */
 
 /**
- * Creates the run that resumes interrupts. It replaces no turns, because a decision belongs to its call. Results of the
- * frontend's tools can come with the decisions.
+ * Creates the run that resumes interrupts. Edits in the list replace no turns here, because the decided calls must stay
+ * in the conversation. Results of the frontend's tools can come with the decisions.
  * @param {Request} request
  */
 export async function sendDecisions(request) {
@@ -30,18 +33,19 @@ export async function sendDecisions(request) {
   const checkingApprovals =
     parentRunId &&
     checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden"));
-  const [found] = await Promise.all([readingResults, checkingApprovals]);
+  const [planned] = await Promise.all([readingResults, checkingApprovals]);
   const resume = input.resume?.map(asForwarded);
   return createRun(
     request,
-    { messages: [...(found?.plan.results ?? []), ...list.sending], resume },
+    { messages: [...(planned?.plan.results ?? []), ...list.sending], resume },
+    // If the thread has an active run, the request fails, and does not wait in the queue.
     { onBusy: "reject" },
   );
 }
 
 /**
- * Marks a decision that edits the arguments of a call as forwarded. The client's credential can have `write`, but the
- * edit comes from a frontend, so it must not be trusted.
+ * Marks a decision that edits the arguments of a call as forwarded. A host trusts the edits of a credential with the
+ * permission `write`, which this client can have. With the mark, the host treats the edit as that of a frontend.
  * @param {Json} decision
  */
 function asForwarded(decision) {

@@ -18,12 +18,13 @@ const methodsOfResources = ["on", "addEventListener", "close", "end", "destroy",
 /**
  * Records the content of a value. Of a resource it records only the identity.
  * @param {unknown} value
- * @param {number} [forcedLevels] how many levels are read even if they look like resources
+ * @param {number} [forcedLevels] how many levels are read even if they look like resources. The context object itself
+ *   must be read, whichever methods it has
  * @param {Map<unknown, Snapshot>} [visited]
  * @returns {Snapshot}
  */
 export function snapshot(value, forcedLevels = 0, visited = new Map()) {
-  if (!isComposite(value)) return { value };
+  if (!isComposite(value)) return { value }; // a primitive or a function
   if (isAtomic(value)) return { value, content: fingerprint(value) };
   if (forcedLevels <= 0 && isResource(value)) return { value };
   const existing = visited.get(value);
@@ -70,6 +71,7 @@ function privateFields(instance) {
 function isResource(value) {
   if (isPlain(value)) return false;
   if (methodsOfResources.some((name) => name in value && typeof value[name] === "function")) return true;
+  // An instance with a function in one of its own fields counts as a resource, too.
   return entriesOf(value).some(([, child]) => typeof child === "function");
 }
 

@@ -1,7 +1,7 @@
 // Ends a run whose agent has returned or thrown: waits for its open steps, and appends the terminal event.
 //
-// That is RUN_FINISHED or RUN_ERROR. All readers see this event. So what only hosts may see, such as a child's result or
-// the details of an exception, goes into a step record just before it.
+// That is RUN_FINISHED or RUN_ERROR. All readers see this event. So what only hosts may see, such as a child's result
+// or the details of an exception, goes into a step record just before it.
 import { isSource } from "../event-sources/source-iteration.js";
 import { stepRecord } from "../events.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
@@ -25,12 +25,13 @@ export async function endRunWithSteps(heldRun, steps, agentResult, publishesResu
       () => true,
       () => false,
     );
-    const finished = await unlessAborted(steps.finish(hasReturned), heldRun.signal);
+    const finishedEvent = await unlessAborted(steps.finish(hasReturned), heldRun.signal);
     const result = await agentResult;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
-    const status = statusOf(finished);
+    const status = statusOf(finishedEvent);
     const resultAsJson = storesResult(heldRun, status, publishesResult) ? await steps.answerOf(result) : undefined;
-    const events = checkOneAppend(lastEventsOf(finished, resultAsJson, publishesResult).map(serializeEvent));
+    const events = checkOneAppend(lastEventsOf(finishedEvent, resultAsJson, publishesResult).map(serializeEvent));
+    // `hasFunctions` says that the function of some step still runs, although its step has ended.
     if (steps.hasFunctions) await awaitFunctions(heldRun, steps, status);
     await heldRun.appendWhole(events);
     return { status, tail: heldRun.tail, ...(result !== undefined && { result }) };
@@ -57,21 +58,22 @@ function storesResult(heldRun, status, publishesResult) {
 
 /**
  * Returns the events of the last append. A result that is not published goes into a step record, for the caller.
- * @param {object} finished the RUN_FINISHED
+ * @param {object} finishedEvent the RUN_FINISHED
  * @param {unknown} result undefined if the log does not get it
  * @param {boolean | undefined} publishesResult
  * @returns {object[]}
  */
-function lastEventsOf(finished, result, publishesResult) {
-  if (publishesResult) return [{ ...finished, result }];
-  if (result === undefined) return [finished];
-  return [stepRecord({ returned: result }), finished];
+function lastEventsOf(finishedEvent, result, publishesResult) {
+  if (publishesResult) return [{ ...finishedEvent, result }];
+  if (result === undefined) return [finishedEvent];
+  return [stepRecord({ returned: result }), finishedEvent];
 }
 
 /**
- * The function of a step that has timed out can still be running. This resolves when the run may nevertheless end with
- * a status. It rejects if the work stops meanwhile.
- * @param {HeldRun} heldRun it can be from an older copy of this package
+ * Delays the end of a run while the function of a step still runs, as it can after a timeout. The run waits only if an
+ * end with this status would start a deferred child, and only for a limited time. This rejects if the work on the run
+ * stops meanwhile.
+ * @param {HeldRun} heldRun one from an older copy of this package can lack `awaitFunctionsBefore`
  * @param {Steps} steps
  * @param {Outcome["status"]} status
  */
@@ -97,16 +99,19 @@ export function statusOf(end) {
  * @param {HeldRun} heldRun
  * @param {any} error
  * @param {object} [end] the RUN_ERROR. By default, it has the message of the error
- * @param {boolean} [withCause] whether a step record with the exception precedes it
+ * @param {boolean} [withCause] whether a step record with the exception precedes it. By default, it does if a claim has
+ *   assigned the run (`served`)
  * @returns {Promise<Outcome>}
  */
 export async function failRun(heldRun, error, end, withCause = heldRun.served) {
   const { runId, threadId } = heldRun;
   const events = [end ?? runErrorOf(error)];
   if (heldRun.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
+  // During a replay of events (`replays`), each event is compared with the log, and no step record is added.
   const storesCause = withCause && !heldRun.replays;
-  const isStored =
-    storesCause && (await appendUnlessRefused(heldRun, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))));
+  const withRecord = () => events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)));
+  const isStored = storesCause && (await appendUnlessRefused(heldRun, withRecord()));
+  // If the record is not wanted, or the cluster has refused it, the run ends without it.
   if (!isStored) {
     await heldRun.append(events.map(serializeEvent));
     await heldRun.flush();

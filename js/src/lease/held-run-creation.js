@@ -24,6 +24,8 @@ import { HeldRun } from "./held-run.js";
  */
 export function heldRunOfClaim(host, run, slot) {
   const { runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt } = run;
+  // The run has no step records of its own, and continues none: neither as the retry of a failed run, nor from
+  // `earlier` runs that have resumed the same interrupt.
   const hasNoStepRecords = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
   return new HeldRun(host.nodes, host.appends, {
     runId,
@@ -39,6 +41,7 @@ export function heldRunOfClaim(host, run, slot) {
     createdBy,
     scheduledAt,
     claim: {
+      // `seat` and `blank` keep their older names, because other versions of this package read them.
       seat: slot,
       blank: hasNoStepRecords,
       limited: Boolean(run.limit),
@@ -63,6 +66,7 @@ export async function requestLease(host, wanted) {
   const takeoverMs = wanted.takeoverMs ?? host.takeoverMs;
   const askedAt = performance.now();
   try {
+    // With `started: false`, the cluster leaves RUN_STARTED to this host.
     const run = await nodes.json("/v1/runs", {
       method: "POST",
       signal,
@@ -70,11 +74,12 @@ export async function requestLease(host, wanted) {
       headers: { "Idempotency-Key": crypto.randomUUID() },
       json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
     });
-    // A retry has a `firstRunId`. Its creator is the creator of that first run.
+    // If the run retries a failed one, `firstRunId` is the run with which the retries began. Its creator counts.
     const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal, urgent: true }) : run;
     const heldRun = new HeldRun(nodes, appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
-    // Without a claim, step records do not relate their times to the log. So the clock of each such host includes all
-    // the time by which tests have advanced the cluster's.
+    // A test can advance the cluster's clock, and `skippedMs` says how far it has. Without a claim, step records have
+    // the times of their host, and not those of the log. So each such host adds the whole `skippedMs` to its own clock,
+    // and the hosts of a run agree.
     if (run.skippedMs !== undefined) {
       heldRun.clock = new Clock({ skippedMs: 0 });
       heldRun.clock.skipTo(run.skippedMs);

@@ -40,7 +40,8 @@ export class RunWriter {
    * @param {HeldRun} run
    * @param {Nodes} nodes
    * @param {import("../cluster/append-batching.js").AppendBatcher} appends
-   * @param {() => number} confirmedAt returns when the newest request was sent whose response has confirmed the lease
+   * @param {() => number} confirmedAt returns the last time at which this host surely had the lease: when it sent the
+   *   newest request that the cluster has accepted
    */
   constructor(run, nodes, appends, confirmedAt) {
     this.#run = run;
@@ -105,7 +106,7 @@ export class RunWriter {
       method: "POST",
       headers,
       body: `[${events.join(",")}]`,
-      ...this.#run.lastRequest,
+      ...this.#run.lastRequest, // the short timeout of the requests that follow the end of the work
     });
   }
 
@@ -118,10 +119,10 @@ export class RunWriter {
   #inOrder(work) {
     this.#pendingWrites++;
     const done = this.#lastWrite.then(work);
-    const over = () => {
+    const onSettled = () => {
       this.#pendingWrites--;
     };
-    this.#lastWrite = done.then(over, over);
+    this.#lastWrite = done.then(onSettled, onSettled);
     return done;
   }
 
@@ -155,6 +156,7 @@ export class RunWriter {
    * @returns {Promise<any[]>}
    */
   async #read(from) {
+    // A run that a claim has assigned (`served`) retries forever, as in `#send`.
     const init = { signal: this.#run.signal, patienceMs: this.#run.served ? Infinity : undefined, urgent: true };
     const { events } = await this.#nodes.json(
       runPath(this.#run.runId, `/events?from=${from}&minOffset=${from + 1}`),
@@ -188,12 +190,14 @@ export class RunWriter {
     if (this.#run.over) throw new RunlogError("released", `this process has given up run ${this.#run.runId}`);
     const { runId, epoch, signal } = this.#run;
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
-    // An outage does not count for the lease, so only the cluster knows whether the run is over. A claimed run
-    // therefore retries forever. A run of `record` has a timeout, because its caller waits.
+    // `patienceMs` is how long the append is retried. A lease does not expire during an outage of the cluster, so this
+    // host may still have the run afterwards. A run that a claim has assigned (`served`) therefore retries forever. A
+    // run of `record` has a timeout, because its caller waits.
     const patienceMs = this.#run.served ? Infinity : this.#run.leaseMs + this.#run.takeoverMs + 10_000;
     const sentAt = performance.now();
-    // While renewals succeed, the append is retried long enough to tell whether a firewall blocks it. Another host
-    // would only repeat the step.
+    // A firewall can block this append while the renewals of the lease get through. Detecting that takes `blockedMs`.
+    // So the time for which renewals have succeeded since `sentAt` extends the retries, up to a limit. Giving up
+    // earlier would not help: another host would only repeat the step.
     const extraMs = () => Math.min(Math.max(this.#confirmedAt() - sentAt, 0), 2 * blockedMs);
     const advance = (/** @type {number} */ tail) => {
       this.#sequence++;

@@ -43,7 +43,7 @@ const readCallsOnce = perObject(readCalls);
 export function earlierCallsOf(steps) {
   const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // the credential may not cover earlier runs
   void steps.track(calls); // the run waits for this, even if the agent does not await its tool
-  return steps.keep(() => calls);
+  return steps.keep(() => calls); // meanwhile, the host does not release the run as one that only waits
 }
 
 /**
@@ -51,9 +51,9 @@ export function earlierCallsOf(steps) {
  * @param {Steps} steps
  */
 export async function conversationOf(steps) {
-  const given = workingAgents.get(steps);
+  const messagesOfAgent = workingAgents.get(steps);
   await steps.ready();
-  return objectsIn(given ?? (await steps.history()).messages);
+  return objectsIn(messagesOfAgent ?? (await steps.history()).messages);
 }
 
 /**
@@ -71,7 +71,8 @@ async function readCalls(steps) {
     .filter(({ role }) => role === "assistant")
     .reverse()
     .map(({ toolCalls }) => objectsIn(toolCalls));
-  // A call is open if its tool has begun, if it has no result, or if its result is a denial.
+  // A call is open if its tool has begun, if it has no result, or if its result is a denial. That denial can be from an
+  // earlier host of this run, whose step `storeDenials` must replay.
   const open = callsByReply.flat().filter(({ id }) => begun.has(id) || (resultIsDenial.get(id) ?? true));
   if (open.length === 0) return [];
 
@@ -102,14 +103,15 @@ async function readCalls(steps) {
 }
 
 /**
- * Records in `steps.toolPlaces` in which scope an earlier host of this run has begun the tool of each call. The full
- * name of such a step is the prefix of its scope, and then `tool:ID#1`.
+ * Records in which scope an earlier host of this run has begun the tool of each call. `steps.toolPlaces` maps the id of
+ * a call to the prefix of that scope. For example, the step `outer#1/tool:c1#1` maps `c1` to `outer#1/`.
  * @param {Steps} steps
  * @param {Json[]} calls
  */
 function restoreToolScopes(steps, calls) {
   for (const { begin: stepName = "" } of steps.past.records) {
     for (const { id } of calls) {
+      // With the added "/", a step of the agent's own scope matches, too. Its prefix is empty.
       if (!`/${stepName}`.endsWith(`/tool:${escaped(id)}#1`)) continue;
       const scopePrefix = stepName.slice(0, stepName.lastIndexOf("/") + 1);
       steps.toolPlaces.set(id, scopePrefix);
@@ -140,7 +142,9 @@ export async function undecidedInterruptAbout(steps, id) {
   const reading = steps.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
   void steps.track(reading);
   const { interrupts, resume } = await steps.keep(() => reading);
-  const state = (await statesOf(interrupts, objectsIn(resume), [{ id }])).findLast(({ call }) => call)?.state;
+  const interruptStates = await statesOf(interrupts, objectsIn(resume), [{ id }]);
+  // Only the entries of the interrupts about this tool call have a `call`.
+  const state = interruptStates.findLast(({ call }) => call)?.state;
   return ["pending", "expired", "closed"].find((undecided) => undecided === state);
 }
 
@@ -193,7 +197,8 @@ export async function storeDenials(steps, scope) {
   // Reports whether an earlier host of this run has begun the step with this name.
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
   for (const call of calls.filter((open) => isDeniedOrCancelled(open) && !open.hasBegun)) {
-    // An older version has passed this point without storing a denial. The replay must do the same.
+    // `history:results` is the step below, which stores the position. If it is stored and this denial is not, an older
+    // version has passed this point without storing the denial. The replay must do the same.
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
     const events = denialEventsOf(steps, call);
     await scope

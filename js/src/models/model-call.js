@@ -4,6 +4,12 @@
 //   2. The step sends the request, with retries, and stores the reply or the failure (see reply-fetcher.js). If an
 //      earlier host has finished the step, nothing is sent.
 //   3. The library gets a response that is built from what is stored, so it is the same on every host.
+//
+// Two registries track the tool calls in the replies. In the *expected calls* of a scope, a durable tool looks up which
+// call it serves. The *pairing* of a run finds the call for each tool result in a later request.
+//
+// A provider can also produce a reply in the background. The library then polls for it, and each poll is a request
+// whose `retrieves` describes that background response.
 import { tryParseJson } from "../json.js";
 import { abortWith, sharedSignal } from "../platform/abort-signals.js";
 import { withTexts } from "../records/text-deduplication.js";
@@ -55,7 +61,10 @@ export class ModelCall {
   #fetcher;
   /** @type {PromptDigests} */
   #digests = {};
-  /** @type {import("./failed-model-call.js").ChosenStep} */
+  /**
+   * The step, once its name is chosen. `earlierDurationMs` is how long its last attempt has run on an earlier host.
+   * @type {import("./failed-model-call.js").ChosenStep}
+   */
   #step = { name: "", earlierDurationMs: 0 };
 
   /**
@@ -65,6 +74,7 @@ export class ModelCall {
    * @param {Settings} settings
    */
   constructor({ steps, scope }, request, send, settings) {
+    // A poll is silent if its background response is.
     const isSilent = request.retrieves?.isSilent ?? (settings.silent || isInTool(scope));
     const library = new LibraryResponse();
     this.#context = { steps, scope, request, settings, library, isSilent, isFromQueue: isJob() };
@@ -95,6 +105,7 @@ export class ModelCall {
   async #run() {
     const { scope, request } = this.#context;
     const results = resultsIn(request.format.inputsOf(request.body));
+    // The calls that have a result in this request no longer wait for a durable tool.
     expectedCallsOf(scope).close(results.map(({ id }) => id));
 
     const [requestDigests, resultsDigest, setupDigest] = await Promise.all([
@@ -106,7 +117,8 @@ export class ModelCall {
     this.#digests = { results: resultsDigest, setup: setupDigest };
     await this.#storeResults(results);
 
-    // Choosing the name can take time, and the run must stay open until the step has begun.
+    // The matcher chooses the name: that of the recorded call that fits the request, or a new one. This can take time,
+    // and the run must stay open until the step has begun.
     const stopKeepingRun = scope.keepRun();
     return matcherOf(scope).start(requestDigests, (name) => {
       this.#step = { name, earlierDurationMs: scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0 };
@@ -191,6 +203,7 @@ export class ModelCall {
    */
   async #prepareDelivery(reply, calls) {
     const { steps, scope, request } = this.#context;
+    // Append the events of the provider's built-in tools and other extras of the reply that the log still lacks.
     await finishExtras(steps, request, reply);
     const body = await rebuildBody(request, reply);
     await expectedCallsOf(scope).expect(calls);
@@ -205,6 +218,7 @@ export class ModelCall {
   #trackThinking(reply) {
     const { steps, scope, request } = this.#context;
     const { setup } = this.#digests;
+    // A later request may continue this reply at the provider without repeating its messages, so record its setup.
     if (setup) continueThread(scope, request.body, bodyOf(request, reply), reply.signedWith ?? setup);
     if (reply.signedWith !== setup) markThinkingStale(steps, bodyOf(request, reply));
   }

@@ -5,7 +5,7 @@ import { isObject } from "../json.js";
 import { fromBase64, toBase64 } from "../value-codec.js";
 /** @import { Json } from "../types.js" */
 
-/** The only field of a reference. It has the path of an equal value in the joined reply. */
+/** The only field of a reference. It has the path of an equal value in the merged reply. */
 const referenceField = "runlog.same";
 
 /** Values up to this length get no reference. The compression deals with them. */
@@ -19,14 +19,14 @@ const maxBytes = 300_000;
  * Returns the frames of a stream, compressed and as base64. It returns undefined if they are too large, if they contain
  * the name of the reference field, or if this runtime cannot compress.
  * @param {Json[]} sent the frames as `StreamFrames` has collected them
- * @param {Json[]} joined the merged reply, into which the references point
+ * @param {Json[]} merged the merged reply, into which the references point
  */
-export async function packFrames(sent, joined) {
+export async function packFrames(sent, merged) {
   if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${referenceField}":`)) return undefined;
   /** @type {Map<string, Array<string | number>>} */
   const paths = new Map();
   // This first walk replaces nothing. It only collects the path of each long value, by the value's JSON.
-  replaceLongValues(joined, [], (json, path) => {
+  replaceLongValues(merged, [], (json, path) => {
     paths.set(json, path);
   });
   const text = JSON.stringify(
@@ -40,15 +40,15 @@ export async function packFrames(sent, joined) {
 /**
  * The inverse of `packFrames`.
  * @param {string} stored
- * @param {Json[]} joined
+ * @param {Json[]} merged
  * @returns {Promise<Json[]>}
  */
-export async function unpackFrames(stored, joined) {
+export async function unpackFrames(stored, merged) {
   const text = await pipeThrough(new DecompressionStream("deflate"), fromBase64(stored)).text();
   return JSON.parse(text, (_, value) => {
     // A reference looks like `{ "runlog.same": [0, "choices", 0] }`. Follow its path in the merged reply.
     const path = value?.[referenceField];
-    const target = path?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined);
+    const target = path?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], merged);
     return target ?? value;
   });
 }

@@ -1,5 +1,8 @@
 // The table of all options: for each function of the package, the names that it takes. option-checks.js compares the
 // options of a call with it.
+//
+// The table has four groups: the client and its methods, the calls inside an agent, the options that are objects with
+// fields of their own, and the adapters. The lists before it are those that several entries share.
 
 const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
 const client = /** @type {const} */ ([

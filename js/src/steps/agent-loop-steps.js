@@ -1,8 +1,8 @@
 // A framework's agent loop calls a model and its tools in turn. Its adapter makes each of these calls a step, through
 // `LoopSteps`.
 //
-// A timeout, a signal or an error can end the loop between two steps. The loop then *gives up*, and a new host must fail
-// at the same point. agent-loop-failure.js stores and finds that point.
+// A timeout, a signal or an error can end the loop between two steps. The loop then *gives up*, and a new host must
+// fail at the same point. agent-loop-failure.js stores and finds that point.
 import { timeoutCode } from "../events.js";
 import { flagOf, timeoutOf } from "../options/value-checks.js";
 import { abortWith, childController } from "../platform/abort-signals.js";
@@ -89,6 +89,7 @@ export class LoopSteps {
     this.approvedIds.clear();
     this.#failure.throwIfDetected();
     const name = this.scope.nextName("model");
+    // A loop that gives up stores its error in place of its next model call.
     const earlierError = this.#failure.storedError();
     const trackedWork = (/** @type {Attempt} */ attempt) => {
       this.#failure.lastModelAttempt = attempt;
@@ -127,7 +128,8 @@ export class LoopSteps {
   }
 
   /**
-   * Returns the outcome of an approved call if the agent or an earlier loop has executed it.
+   * Returns the outcome of an approved call if the agent or an earlier loop has executed it. `scope.executions` has
+   * these outcomes for the whole run.
    * @param {string} callId
    */
   reuse(callId) {
@@ -145,7 +147,7 @@ export class LoopSteps {
   }
 
   /**
-   * Reports whether no earlier host has begun the next step with this name.
+   * Reports whether no earlier host has begun the next step with this name. `scope.past` has their step records.
    * @param {string} name
    */
   #hasNoEarlierAttempt(name) {

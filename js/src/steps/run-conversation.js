@@ -1,6 +1,9 @@
 // The conversation with which an agent begins. For a run that resumes an interrupt, the messages in the log are not
 // enough. The agent also needs the decisions, and the tool results of *earlier runs*: those that have resumed the same
 // interrupt, and did not finish.
+//
+// `Parts` has the objects that execute one run on this host. Among them, `journal` has what earlier hosts and earlier
+// runs have stored, and `steps.used` says whether the agent has begun to use steps.
 import { readInput, readRunHistory } from "../cluster/run-history.js";
 import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
 import { escaped } from "./step-names.js";
@@ -12,6 +15,7 @@ import { escaped } from "./step-names.js";
  * @returns {Promise<History & { resume?: Json[] }>}
  */
 export function readHistoryAndDecisions({ nodes, heldRun, journal }) {
+  // This read is for the adapter of a framework, which reuses the messages with which the agent has begun.
   return readRunHistory(nodes, heldRun, { forAdapter: true }).then(async (history) => {
     // The decisions are in the run's input. Skip that request if the run cannot have any.
     const mayResume = history.interrupts.length > 0 && journal.mayResume;
@@ -29,17 +33,18 @@ export async function withEarlierResults({ steps, journal }, messages) {
   if (!steps.used) {
     // An agent without steps needs the journal only if a tool call of the conversation lacks its result.
     if (!hasOpenCalls(messages)) return messages;
-    await journal.peek();
+    await journal.peek(); // reads the step records without setting `steps.used`
   }
-  // Using the results of earlier runs counts as using steps.
+  // An agent that gets the results of earlier runs counts as one that uses steps. `ready` reads the whole journal, and
+  // appends those of the results that the log lacks.
   if (!steps.isClosed && (steps.used || journal.earlier.results.length > 0)) await steps.ready();
   const fromEarlierRuns = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
   return withResults(messages, [...resultsOfOlderVersion(journal), ...fromEarlierRuns]);
 }
 
 /**
- * An older version (commit 06136c83) gave open tool calls the result "interrupted", without running a tool step. Its
- * model has read these results, so they stay in the conversation.
+ * Returns the results "interrupted" that an older version of this package gave to open tool calls, without running a
+ * tool step. Its model has read these results, so they stay in the conversation.
  * @param {Parts["journal"]} journal
  */
 function resultsOfOlderVersion(journal) {

@@ -34,6 +34,7 @@ export class RunStartup {
   async run() {
     const { steps, heldRun, journal, openSteps } = this.#parts;
     const { input } = this.#options;
+    // Keep an unhandled error of this agent from ending the process. `remains` is a weak handle of the run.
     if (steps.globalHooks) containUnhandledErrors(steps.remains);
     heldRun.onRelease = () => eventsBeforeRelease(this.#parts);
 
@@ -43,11 +44,12 @@ export class RunStartup {
       await heldRun.append([serializeEvent(started)]);
     }
 
+    // These events withdraw what earlier hosts have left unfinished, and add the tool results of earlier runs.
     const eventsToAppend = await journal.read();
     if (eventsToAppend.length > 0) await heldRun.append(eventsToAppend.map(serializeEvent));
 
     this.#throwIfTooManyHostsLost();
-    openSteps.replayedSteps = journal.past.size;
+    openSteps.replayedSteps = journal.past.size; // the number of steps that earlier hosts have called
     this.isDone = true;
   }
 

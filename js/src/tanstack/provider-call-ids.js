@@ -9,7 +9,7 @@ const originalIdField = "runlog.callId";
  * Returns a function that corrects the tool call ids in the chunks of one reply. It replaces ids that are missing, too
  * long or taken. The ids of tools that the provider has run count as taken: such a call never gets a result, so a new
  * call with its id would replace it in the transcript.
- * @param {Set<string>} takenIds
+ * @param {Set<string>} takenIds the ids of earlier calls that a new call must not get
  * @param {any[]} messages the prompt
  * @param {string} suffix makes the new ids unique
  */
@@ -17,6 +17,7 @@ export function callIdCorrector(takenIds, messages, suffix) {
   const providerCalls = messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
+  // The transcript adds a suffix such as `--2` to a reused id, and `asSent` removes it. Both forms are taken.
   const taken = new Set([...takenIds, ...providerCalls.flatMap(({ id }) => [id, asSent(id)])]);
   const started = new Set();
   const nameCall = callNamer(suffix);

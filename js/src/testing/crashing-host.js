@@ -26,8 +26,7 @@ export class CrashingHost {
   /**
    * @param {(point: Point) => boolean} diesAt is called for each point that the host reaches
    * @param {number} since when the first host began, as `performance.now` gives it. The times in step records cannot
-   *   tell
-   *   that, because the test moves the clock of the log forward
+   *   tell that, because the test moves the clock of the log forward
    */
   constructor(diesAt, since) {
     this.#since = since;

@@ -27,7 +27,10 @@ Around = Callable[[Scope], AbstractContextManager[object] | AbstractAsyncContext
 
 
 def checked_around(around: Around | None) -> Around | None:
-    """Returns the option, unless it can never give a context manager."""
+    """Returns the option. It raises TypeError for a value that can never return a context manager.
+
+    A generator function without `@contextmanager` is such a value, and so is an async function.
+    """
     kinds = (inspect.isgeneratorfunction, inspect.isasyncgenfunction, inspect.iscoroutinefunction)
     if around is not None and (not callable(around) or any(is_kind(around) for is_kind in kinds)):
         wanted = "a function that takes the scope and returns a context manager, as @contextmanager makes one"
@@ -39,7 +42,8 @@ def hook_for(around: Around, run: Run[Any]) -> Callable[[Attempt | None, bool], 
     """Returns the `around_hook` of a held run."""
 
     def hook(attempt: Attempt | None, in_thread: bool) -> object:
-        if attempt and attempt.writer is run._execution.writer:  # a step of another run can have called `record`
+        # A step of another run can have called `record` for this run. Then `attempt` belongs to that other run.
+        if attempt and attempt.writer is run._execution.writer:
             return around(Scope(run, attempt.step, attempt.name, in_thread))
         return around(Scope(run, None, None, in_thread))
 

@@ -40,13 +40,14 @@ class EarlierRecords:
     async def run_ids(self) -> list[str]:
         """Returns the earlier runs, the oldest first."""
         if self._run_ids is None:
+            # Only `runIds` is needed, so the request asks for no messages.
             branch = await self.read(self._run_id, "/transcript", scope="branch", at=0, messages=0)
             self._run_ids = [*branch.get("runIds", ())]
         return [run_id for run_id in self._run_ids if run_id != self._run_id]
 
     async def records_of(self, run_id: str) -> AsyncIterator[JsonObject]:
         """Yields the contents of a run's records."""
-        page: JsonObject = {"next": 0, "tail": 1}
+        page: JsonObject = {"next": 0, "tail": 1}  # a stand-in that makes the loop read the first page
         while page and page["next"] < page["tail"]:
             page = await self.read(run_id, "/records", from_=page["next"])
             for record in page.get("records", ()):

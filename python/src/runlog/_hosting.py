@@ -65,7 +65,7 @@ class Hosting:
         try:
             await _WorkOrStop(work, self._held_run)
             # The run can stop while its terminal event is on its way. Only the result of that append says how the run
-            # has ended, so wait for it.
+            # has ended, so wait for it. `last_requests` limits the time of that wait.
             if self._ending:
                 with contextlib.suppress(asyncio.TimeoutError):
                     await self._host.leases.last_requests.send(asyncio.wait([work]))
@@ -119,10 +119,12 @@ class Hosting:
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
         self._held_run.around_hook = hook_for(self._host.around, run) if self._host.around else None
+        # The run is in `working_runs`, the runs whose agents work in this process, until it stops.
         working_runs.add(self._held_run)
         self._held_run.stopped.add_done_callback(lambda _: working_runs.remove(self._held_run))
 
         def begin() -> Awaitable[Any]:
+            # Keep the agent's context, with what the hook has set, for the functions that `bind_to_run` binds.
             self._held_run.context = copy_context()
             return agent(run)
 
@@ -146,6 +148,7 @@ class Hosting:
 
     async def _complete(self, result: Any) -> Outcome:
         completion = await build_completion(self._hosted, result)
+        # If this end starts a deferred child, first wait for the functions of steps that still run after a timeout.
         await delay_end(self._hosted, completion.status)
         self._held_run.raise_if_stopped()
         self._ending = Outcome(self._held_run.run_id, completion.status, result)

@@ -45,6 +45,7 @@ _OTHER_NAMES = {
     "inputTokens": "prompt_tokens",
     "outputTokens": "completion_tokens",
 }
+# For these options, the message shows an example instead of the bare name.
 _ADVICE = {"repeat": "repeat=False", "retry": 'retry={"attempts": ...}'}
 _UNIT = re.compile(r"(ms|millis|secs?|seconds|minutes|id)$")
 
@@ -74,6 +75,7 @@ def check_names(what: str, given: Iterable[object], known: Collection[str]) -> N
             meant = meant_by(str(name), known)
             if not meant:
                 raise TypeError(f"{what} has no option {name!r}. It has {', '.join(known) or 'none'}")
+            # A name like `timeout_ms` has the wrong unit. But `start_at` is a point in time, and not a duration.
             is_in_ms = str(name).endswith(("Ms", "_ms")) and meant != "start_at"
             unit = ", in seconds" if is_in_ms else ""
             raise TypeError(f"{what} has no option {name!r}. Use {_ADVICE.get(meant, meant)}{unit}")

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import httpx
 
-CONNECT_TIME = 3.0
+CONNECT_TIME = 3.0  # the timeout for opening a connection, in seconds
 MAX_IDLE_CONNECTIONS = 64
 
 Headers = Sequence[tuple[bytes, bytes]]
@@ -86,9 +86,9 @@ class Response:
         """Yields each whole line of the body, without its end."""
         partial_line = bytearray()
         while chunk := await self.next_chunk():
-            *ends, rest = chunk.split(b"\n")
-            for end in ends:
-                yield bytes(partial_line + end).removesuffix(b"\r")
+            *line_ends, rest = chunk.split(b"\n")
+            for line_end in line_ends:
+                yield bytes(partial_line + line_end).removesuffix(b"\r")
                 partial_line.clear()
             partial_line += rest
 

@@ -13,7 +13,7 @@ import h11
 
 from ._http import NoAnswer, Silence
 
-_MAX_UNREAD_BYTES = 1 << 18
+_MAX_UNREAD_BYTES = 1 << 18  # above this, the socket is not read until the receiver needs more data
 
 
 class HttpConnection(asyncio.Protocol):
@@ -22,7 +22,7 @@ class HttpConnection(asyncio.Protocol):
     def __init__(self, open: set["HttpConnection"]) -> None:
         """The connection is in the set `open` for as long as it can get a request."""
         self.node, self.is_movable = "", False
-        """These come from its latest `Request`."""
+        """From its latest `Request`: the node's URL, and whether to abort it if another request finds it silent."""
         self.idle_since = 0.0
         self.loop = asyncio.get_running_loop()
         self._open = open
@@ -71,7 +71,7 @@ class HttpConnection(asyncio.Protocol):
                 return event
 
     async def next_chunk(self) -> bytes:
-        """See `Response`."""
+        """Returns the next part of the response's body, which is empty at the end."""
         event = await self._next_event() if self._http.their_state is h11.SEND_BODY else None
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
@@ -126,6 +126,7 @@ class HttpConnection(asyncio.Protocol):
         """Raises Silence after the read timeout."""
         self._resume_reading()
         self._arrival = self.loop.create_future()
+        # With an empty context, the timer keeps no reference to the caller's context variables.
         timer = self.loop.call_later(self._read_timeout, self._wake, False, context=contextvars.Context())
         try:
             if not await self._arrival:

@@ -2,6 +2,9 @@
 
 A request that fails at one node is retried at the next. When each node has had its turn, a growing pause comes before
 each further attempt. A node is "silent" if it sends nothing within the read timeout. All times are in seconds.
+
+A *poll* asks the node to wait up to `wait` seconds for news. It is *endless* if its `retry_timeout` is infinite. The
+read timeout of an attempt is the sum of that wait, the time to upload the body, and a *response time*.
 """
 
 import math
@@ -18,7 +21,7 @@ from ._proxy_rejection_detection import ProxyResponseStreak
 from ._request_failures import may_be_carried_out, unreachable_error
 
 _RESPONSE_TIME = 15.0  # during an election, a node keeps a write for up to 10 s
-_POLL_GRACE_TIME = 2.0  # for so long after its wait, the first attempt of an endless poll waits for the response
+_POLL_GRACE_TIME = 2.0  # the response time with which an endless poll begins
 # A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request that
 # is usually quick get only this time. It is more than nginx needs to notice such a node.
 _SHORT_TIME, _SHORT_ATTEMPTS = 4.0, 2
@@ -36,6 +39,7 @@ class Retries:
     ) -> None:
         self.deadline = time.monotonic() + retry_timeout
         self.proxy_responses = ProxyResponseStreak()
+        """Counts the responses in a row that have come from a proxy, and not from a node."""
         self.is_outcome_unknown = is_outcome_unknown
         """Whether a failed attempt may have been carried out."""
         self.was_node_silent = False
@@ -51,7 +55,7 @@ class Retries:
 
     @property
     def earlier_pauses(self) -> int:
-        """The number of attempts since each node has had its turn. It is negative before that."""
+        """The number of pauses before the one that is due now. It has a meaning only after `decide` says "pause"."""
         return self._attempts - self._address_count
 
     def begin_attempt(self, size: int) -> float:
@@ -79,7 +83,7 @@ class Retries:
         self.was_node_silent = failure.code == "unreachable" and status == HTTPStatus.GATEWAY_TIMEOUT
 
     def decide(self, failure: RunlogError, extra_time: Callable[[], float]) -> Literal["retry", "pause", "give up"]:
-        """Returns what follows a failed attempt."""
+        """Returns what follows a failed attempt. `extra_time` returns by how much the caller extends the deadline."""
         if self._short_attempts_left and isinstance(failure.__cause__, Silence):
             self._short_attempts_left -= 1
             return "retry"  # this attempt had little time

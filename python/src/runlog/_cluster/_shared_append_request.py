@@ -84,6 +84,7 @@ async def send_batch(nodes: Nodes, batch: Batch, pause_batching: Callable[[float
 def _deliver_result(batch: Batch, line: bytes) -> None:
     result = json.loads(line.decode())
     append = batch.pending.pop(result.pop("id"))
-    result.pop("token", None)  # a single append has it in a header
+    # The response to a single append has the `token` in a header. Drop it, so that both results have the same fields.
+    result.pop("token", None)
     is_stored = "tail" in result  # otherwise the line is an error, and the append is repeated alone
     append.on_batch_result(result if is_stored else None)

@@ -14,7 +14,8 @@ A name is a path: `outer#1/inner#2` is the second call of `inner` in the functio
 `outer#1/`. A step named `tool:…` executes a tool call.
 
 Two kinds of other runs contribute records: the failed runs that this run retries ("retried runs"), and the incomplete
-runs that have resumed the same interrupts ("earlier runs", see `_steps_of_earlier_resumes.py`).
+runs that have resumed the same interrupts ("earlier runs", see `_steps_of_earlier_resumes.py`). An outcome from a
+retried run can be *optional*: the agent gets it if it calls the step again, but it need not call it.
 """
 
 import math
@@ -40,9 +41,12 @@ class Journal:
 
     # The input.
     first_input: JsonObject | None = None
-    """For a run that resumes an interrupt, or a deferred child: the input with which its work began, if known."""
+    """The input with which the work began, if known.
+
+    It is read only for a run that resumes an interrupt, and for a child that `run.defer` has created.
+    """
     first_unset: object = None
-    """The fields of `first_input` that were not set."""
+    """The fields of `first_input` that its sender has left unset, as pydantic tracks them."""
     started: JsonObject | None = None
     """The RUN_STARTED event."""
 
@@ -86,8 +90,9 @@ class Journal:
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
     cut_offs: int = 0
-    """How many serverless invocations have cut the run off since its last finished step."""
+    """How often a serverless invocation has run out of time, since the last finished step of the run."""
     releases_to_wait: int = 0
+    """How often a host has released the run because it only waited. Such a change of host is not a takeover."""
     first_read_at: float = math.inf
     """The monotonic time at which the first records arrived. It is the start of the replay."""
 
@@ -193,9 +198,9 @@ class Journal:
     def continue_earlier_tool(self, call_id: str, name: str) -> EarlierStep | None:
         """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
 
-        The tool's attempts and inner steps then count as those of this run, and they keep their keys. The tool's own
-        outcome is left to the caller. It returns None if this run has made the tool call itself, because a model can
-        use the id of an earlier tool call again.
+        The tool's attempts and inner steps then count as those of this run, and they keep their idempotency keys. The
+        tool's own outcome is left to the caller. It returns None if this run has made the tool call itself, because a
+        model can use the id of an earlier tool call again.
         """
         if name in self.earlier_steps.continued_tools:
             return self.earlier_steps.continued_tools[name]

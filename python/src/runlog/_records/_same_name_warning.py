@@ -3,7 +3,8 @@
 Such steps are numbered in the order of their calls: `fetch#1`, `fetch#2`. If parallel branches of the agent call them
 in another order than on an earlier host, each branch gets the stored result of the other one.
 
-The symptom is an "early" call: it comes before a result that it has followed on the earlier host.
+The symptom is an *early* call. For example, the earlier host has called `fetch#2` after the result of `parse#1`. If
+this host calls `fetch#2` before that result, the call is early.
 """
 
 from collections.abc import Callable, Collection
@@ -21,9 +22,9 @@ class EarlyCalls:
 
     def __init__(self, recorded: Collection[str], on_reordered: Callable[[str], None]) -> None:
         self._recorded, self._on_reordered = recorded, on_reordered
-        self._early: dict[str, str] = {}  # from a name ("fetch") to its first early step ("fetch#2")
+        self._early: dict[str, str] = {}  # from a name ("fetch") to its latest early step ("fetch#2")
         self.reordered: str | None = None
-        """The first early step whose name repeats."""
+        """The early step that was reported, if any."""
 
     def call(self, step: str, *, is_early: bool) -> None:
         """Records the call of any step."""

@@ -3,6 +3,9 @@
 A scope is the agent, or the function of one step. Usually its steps must return in their recorded order, which the
 subclass `ReplayOrder` enforces. But a framework such as LangGraph skips and retries parts of the agent by itself.
 Inside it, this base class is used: it matches steps with their records only by name.
+
+A step *hands over* its result when it returns it to the code that has called the step. A result is *optional* if it is
+from a failed run that this run retries, and the code need not call its step again.
 """
 
 from collections.abc import Sequence
@@ -21,6 +24,7 @@ class StepsByName:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
         self.replies = Replies()
+        """The recorded model calls of this scope."""
         self.change_markers: dict[str, bool] = {}
         """The results of `Run.changed` in this scope, by step name."""
         self.undecided_races = 0
@@ -31,7 +35,10 @@ class StepsByName:
 
     @property
     def has_unreplayed_steps(self) -> bool:
-        """Whether an earlier host has got further in this scope than this host has now."""
+        """Whether an earlier host has got further in this scope than this host has now.
+
+        Here, this equals `has_unrepeated_calls`. `ReplayOrder` also counts the results that it has not handed over.
+        """
         return bool(self._history.calls)
 
     @property
@@ -61,16 +68,16 @@ class StepsByName:
         self._history.forget(name)
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
-        """Returns when a step may hand over its stored result, or may run if it has none."""
+        """Returns when a step may hand over its stored result (if it is `finished`), or else may run."""
 
     async def optional_result(self, turn: float) -> None:
-        """Returns when a step may hand over an optional result of a retried run. `turn` orders such results."""
+        """Returns when a step may hand over an optional result. `turn` is its position among such results."""
 
     async def new_result(self, name: str) -> None:
         """Returns when a step may hand over the result that it has just stored."""
 
     async def handed_over(self) -> None:
-        """Returns when the code has reacted to the results that are stored."""
+        """Returns when the code has got the results that this host has stored, and had time to react to them."""
         await let_code_run()
 
     async def caught_up(self) -> None:

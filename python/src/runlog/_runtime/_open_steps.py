@@ -27,7 +27,9 @@ WARNING_TIME = 10.0
 _MAX_ERRORS = 3  # after this many rejections, a task gets CancelledError, which `except Exception` does not catch
 _MAX_REJECTIONS = 8  # after this many rejections, a task is frozen
 _REJECTIONS_WITHOUT_PAUSE = 32  # after this many rejections of all tasks together, each further one is delayed
-_JOB_PAUSE = 0.02  # the longest such delay in a bound function (see `bound_to`), because other runs wait for its worker
+# The longest such delay in a bound function (see `bound_to`), in seconds. The worker of a shared queue can be running
+# that function, and the jobs of other runs wait for the worker.
+_JOB_PAUSE = 0.02
 
 bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
 """The run or the step to which the program has bound the calling function, as with `bind_to_run`."""
@@ -45,7 +47,7 @@ class OpenSteps:
 
     def __init__(self, held_run: HeldRun) -> None:
         self._held_run = held_run
-        self._tasks: dict[object, _OpenStep] = {}  # by the key that `begin_step` has returned
+        self._steps: dict[object, _OpenStep] = {}  # by the key that `begin_step` has returned
         self._step_ended = asyncio.Event()
         self._is_over = False  # whether the agent has returned, and all its steps have ended
         self._rejections: weakref.WeakKeyDictionary[asyncio.Task[Any], int] = weakref.WeakKeyDictionary()
@@ -55,7 +57,7 @@ class OpenSteps:
     @property
     def tasks(self) -> set[asyncio.Task[Any]]:
         """The tasks that are inside a step."""
-        return {step.task for step in self._tasks.values()}
+        return {step.task for step in self._steps.values()}
 
     def rejection(self, outer: Attempt | None) -> BaseException | None:
         """Returns what a call raises if no step may begin any more. `outer` is the step around the caller."""
@@ -102,18 +104,18 @@ class OpenSteps:
     def begin_step(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> object:
         """Records that a task, by default the current one, is in a step. It returns the argument for `end`."""
         key = object()
-        self._tasks[key] = _OpenStep(task or this_task(), outer, name)
+        self._steps[key] = _OpenStep(task or this_task(), outer, name)
         return key
 
     def end(self, key: object) -> None:
         """Records that a task has left a step."""
-        del self._tasks[key]
+        del self._steps[key]
         self._step_ended.set()
 
     def cut_off(self, attempt: Attempt) -> None:
         """Cancels the function of an attempt and the steps inside it. They get no records, as if the host had died."""
         attempt.cut_off()
-        inner_tasks = {step.task for step in self._tasks.values() if step.outer and step.outer.is_inside(attempt)}
+        inner_tasks = {step.task for step in self._steps.values() if step.outer and step.outer.is_inside(attempt)}
         # A task may ignore its cancel. `disown` keeps the end of asyncio.run from waiting for it.
         for task in inner_tasks:
             disown(task)
@@ -128,18 +130,18 @@ class OpenSteps:
     async def finish(self) -> None:
         """Waits for all steps, and then allows no more."""
         await asyncio.sleep(0)  # tasks that the agent has just created begin their steps
-        if self._tasks:
+        if self._steps:
             warning = self._held_run.call_later(WARNING_TIME, self._warn)
             try:
-                while self._tasks:
-                    await self.wait_until(lambda: not self._tasks)
+                while self._steps:
+                    await self.wait_until(lambda: not self._steps)
                     await asyncio.sleep(0)  # a task whose step has just ended can begin its next step
             finally:
                 warning.cancel()
         self._is_over = True
 
     def _warn(self) -> None:
-        distinct_names = list(dict.fromkeys(step.name for step in self._tasks.values()))
+        distinct_names = list(dict.fromkeys(step.name for step in self._steps.values()))
         names = ", ".join(distinct_names[:10])
         advice = "To limit the time of a step, give it a `timeout`"
         logger.warning(

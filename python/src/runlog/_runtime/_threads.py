@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 
 async def in_thread(work: Callable[[], T]) -> T:
-    """Runs a function in an idle thread or in a new one, with the caller's context and inside the hook of its run.
+    """Runs a function in an idle thread or in a new one, with the caller's context and inside the hook `around`.
 
     The event loop's executor has only a few threads, and also resolves the names of the nodes. Blocking tools must not
     use it up. A tool that hangs must not keep the process alive either.
@@ -43,7 +43,8 @@ async def in_thread(work: Callable[[], T]) -> T:
             values.append(context.run(hooked_in_thread, held_run, attempt, work))
         except (Exception, asyncio.CancelledError) as raised:
             error = raised
-        except BaseException as raised:  # signals reach only the main thread
+        except BaseException as raised:  # such as SystemExit. It is not from a signal: those reach the main thread
+            # asyncio would end the process for this exception, so it is wrapped in an ordinary one.
             error = Exited(raised)
         asyncio.set_event_loop(None)  # the function may have set a loop and closed it
         return report  # called once the thread is idle, so that the next step can reuse it

@@ -58,6 +58,7 @@ class _Race:
         if _has_returned(winner):
             if not stored:
                 self._winner_step.store(StoredWinner(index, self._branches_around(dismissed_inboxes)))
+            # Each open step of a losing branch gets a `lost` record.
             store_losses(self._execution, {*self._racers} - {winner}, self._started_here)
         return index, winner.result()
 
@@ -65,6 +66,7 @@ class _Race:
         """Returns the winner that an earlier host has stored, and dismisses the inboxes of the others."""
         winner = self._racers[stored.branch]
         dismissed_before = [self._racers[index] for index in stored.dismissed_branches]
+        # Of the tasks that the program has passed in, only those are dismissed that the earlier host has dismissed.
         self._inboxes.dismiss({*self._started_here, *dismissed_before} - {winner})
         return winner
 
@@ -77,7 +79,8 @@ class _Race:
         """Dismisses the inboxes of some branches, and returns them when they have ended."""
         dismissed = self._inboxes.dismiss(unfinished)
         await self._let_messages_return(dismissed, unfinished)
-        # The program can still await the tasks that it has passed in, so their later inboxes must work.
+        # `losers` has the branches whose later inbox steps are dismissed at once. Remove the tasks that the program has
+        # passed in: it can still await them, so their inboxes must work.
         self._inboxes.losers -= set(self._racers) - set(self._started_here)
         return dismissed
 

@@ -8,9 +8,10 @@ from collections import Counter, OrderedDict
 from typing import Any
 
 BASES = (OrderedDict, dict, list, set, frozenset, tuple, str, bool, int, float)
+"""The first match counts as the base of a class, so OrderedDict comes before dict, and bool before int."""
 
 FACTORIES = {cls.__name__: cls for cls in (*BASES, Counter)}
-"""What the defaultdict of another host can call for a missing key."""
+"""The `default_factory` values that a stored defaultdict can keep, by name. Any other factory is lost."""
 
 LOST_FACTORY = (
     "a defaultdict in %s arrives without its own factory, so a missing key can raise KeyError or give another value. "

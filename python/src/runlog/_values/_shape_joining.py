@@ -53,6 +53,7 @@ def _join_scalar(data: Any, shape: JsonObject) -> Any:
 
 
 def _join_items(data: list[Any], shape: JsonObject, classes: ClassesByName) -> list[Any]:
+    """A shape has either `each`, one shape for all items, or `parts`, the shapes of single items by their index."""
     part_shapes = shape.get("parts", {})
     items = []
     for index, item in enumerate(data):
@@ -70,6 +71,7 @@ def _join_dict(data: JsonObject, shape: JsonObject, classes: ClassesByName) -> d
 
 
 def _join_key(name: str, shape: JsonObject | None, classes: ClassesByName) -> Any:
+    """Rebuilds a dict's key. With `is_text`, its JSON is the name itself, as for a date. A key like 1 is parsed."""
     if shape is None:
         return name
     return join(name if shape["is_text"] else json.loads(name), shape, classes)

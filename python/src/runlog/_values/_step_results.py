@@ -84,24 +84,30 @@ class ResultCodec:
     def _shape_within_json(self, value: Any, text: str) -> JsonObject:
         """Returns the shape for a value that `json.dumps` accepts but changes.
 
-        Programs rely on getting the JSON form, so the shape keeps only these classes: a Counter or a similar subclass,
-        if the JSON form changes nothing else, and the classes that the return annotation names, such as an enum.
+        Programs rely on getting the JSON form, so the shape is normally empty. It is not in three cases:
+
+        1. The value has a subclass of a built-in class, such as `Counter({"a": 1})`. It gets its full shape if its JSON
+           form is equal to it, or if the return annotation names such a subclass.
+        2. It has named tuples that the annotation names, and no other tuples or keys that JSON changes. It gets its
+           full shape, too.
+        3. The annotation rebuilds an equal value from the JSON, as `list[Color]` does for an enum of strings. The shape
+           then has the annotation's classes, but tuples and keys still get their JSON form.
         """
         with suppress(ValueError):  # two keys are the same in JSON
             shape, subclasses = self._splitter.split(value)[1], self._splitter.subclasses
             if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
                 return shape
-            # Keep annotated named tuples, if they are all that the JSON form would change.
-            if _with_forms_of_json(value, keeps=self._is_annotated) == value != json.loads(text):
+            with_named_tuples = _with_forms_of_json(value, keeps=self._is_annotated)
+            if with_named_tuples == value and value != json.loads(text):
                 return shape
-        # Otherwise take the classes from the annotation, if it rebuilds an equal value.
+        # Case 3: take the classes from the annotation.
         with suppress(Exception):  # an annotation that does not fit must not fail a step
             annotated = from_json(json.loads(text), self._annotation, "the result")
             if annotated == value:
-                given = _with_forms_of_json(annotated)
-                if given != annotated:
+                for_agent = _with_forms_of_json(annotated)
+                if for_agent != annotated:
                     warn_once(_FORMS_OF_JSON, self._annotation)
-                return self._splitter.split(given)[1]
+                return self._splitter.split(for_agent)[1]
         return {}
 
     def _is_annotated(self, cls: type) -> bool:
@@ -111,6 +117,7 @@ class ResultCodec:
     def _annotated_classes(self) -> list[type]:
         """The classes in the return annotation, and those in their fields at any depth."""
         found = classes_in(self._annotation)
+        # The list grows during the loop, which therefore also visits the classes that it adds.
         for cls in found:
             found += {inner for field in field_annotations(cls).values() for inner in classes_in(field)} - {*found}
         return found

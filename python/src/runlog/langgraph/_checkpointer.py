@@ -4,7 +4,11 @@ LangGraph saves the *writes* of each node when it ends, and a *checkpoint* after
 nodes). Both become operations, which are the lists that `StateStore` appends to the log and `GraphState.apply` reads.
 The AG-UI events go into the same append, so readers see a message exactly when it is part of the graph's state.
 
-A *namespace* names a graph: it is empty for the outermost graph, and the path of the calling nodes for a subgraph.
+A *namespace* names a graph: it is empty for the outermost graph, and the path of the calling nodes for a subgraph. A
+*task* is one execution of a node.
+
+A *rollback* returns the state to an interrupt, because a person has changed a decision after the run failed. It removes
+("takes back") the later messages. The tool calls that had begun cannot be undone. The state keeps them as *effects*.
 """
 
 import itertools
@@ -54,12 +58,20 @@ class Saver(BaseCheckpointSaver[int]):
         self.store, self._live_events = store, live_events
         # Only `invoke` passes `live_events` and sets the next four. They stay None for the public `checkpointer(run)`.
         self.contexts: RuntimeContexts | None = None
+        """Stores and restores what nodes write into LangGraph's runtime context, which checkpoints lack."""
         self.drain: DrainHandler | None = None
+        """Tracks the running nodes, which a host that shuts down lets finish."""
         self.limit_counters: LimitCounters | None = None
+        """Stores the counters of LangChain's call limits, which checkpoints lack, too."""
         self.steering: SteeringMessages | None = None
+        """Adds user messages to a running graph."""
         self.invocation: list[Any] = []
-        """The start of the current `invoke` operation: `["invoke", name, checkpoint id]`. Message ids complete it."""
+        """The first three items of the current `invoke` operation: `["invoke", name, checkpoint id]`.
+
+        The fourth item is a list of the ids of the messages that the graph has got.
+        """
         self.rejected = RejectedAttachments()
+        """Replaces the attachments that a model has rejected with placeholders, in each value that is loaded."""
         self.write_order = WriteOrder()
         self.has_cache = False
         """Whether a graph caches the results of nodes. LangGraph saves no writes for a cache hit."""
@@ -85,7 +97,7 @@ class Saver(BaseCheckpointSaver[int]):
         """Serializes a value for an operation."""
         try:
             return SerializedValue(*self.serde.dumps_typed(value))
-        except TypeError:
+        except TypeError:  # a `Send` can contain the process of LangChain's ShellToolMiddleware
             return SerializedValue(*self.serde.dumps_typed(without_shell(value)))
 
     def load(self, stored: StoredValue) -> Any:
@@ -195,8 +207,9 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         thread, namespace = thread_and_namespace(config)
-        # A checkpoint follows the input of a graph and the last node of a superstep. It can share their append.
-        ends_step = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
+        # A checkpoint follows the input of a graph (the task START), and the last node of a superstep. In these two
+        # cases, the writes and the checkpoint can share one append.
+        ends_superstep = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
         update = (
@@ -207,18 +220,19 @@ class Saver(BaseCheckpointSaver[int]):
             ["writes", thread, namespace, get_checkpoint_id(config), task_id, self._dump_writes(writes)],
             *_interrupt_operations(writes),
         ]
-        # The state keeps the tool calls from before a rollback as `effects`, until a node writes their results.
+        # If these writes have the result of an effect, the state forgets ("settles") that effect.
         operations += settle_operations(writes, self.store.state.effects)
         if self.contexts:
             operations += self.contexts.end_node(task_id, writes)
 
-        # The tools of those calls have begun already, so a correction must not change the arguments that readers see.
+        # A correction changes a message that readers have got. It must keep the arguments of effects, whose tools have
+        # begun already.
         corrections = [
             correction._replace(started_calls=frozenset(self.store.state.effects)) for correction in update.corrections
         ]
         counters = self.limit_counters.take_unstored(namespace, task_id) if self.limit_counters else []
         await self.store.commit(
-            operations, update.events, corrections=corrections, counters=counters, expects_checkpoint=ends_step
+            operations, update.events, corrections=corrections, counters=counters, expects_checkpoint=ends_superstep
         )
         if self.drain:
             self.drain.writes_stored(task_id)
@@ -255,6 +269,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     def _continue_at(self, saved: CheckpointTuple, namespace: str, id: str, live_events: LiveEvents) -> CheckpointTuple:
         """Prepares the checkpoint at which a graph continues. Readers have its messages and its writes already."""
+        # The run gives a node its new decisions again. If they stayed in the writes, too, it would use them twice.
         writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
         live_events.record_state(namespace, saved.checkpoint["channel_values"])
         for _, channel, value in writes:

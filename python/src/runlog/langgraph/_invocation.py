@@ -43,7 +43,7 @@ from ._turn_input import TurnInput, has_messages, state_at
 from ._untracked_middleware_state import LimitCounters
 from ._unused_decisions import unused_decisions
 
-_ALL_TASKS = ""
+_ALL_TASKS = ""  # as a task id, it tells the drain handler that all graph nodes have ended
 
 
 @dataclasses.dataclass(frozen=True)
@@ -97,15 +97,21 @@ class Invocation:
         self._turn_input = TurnInput(run, self._graph, self._saver)
 
     async def run(self, input: Any, context: Any, model: str | None, old_chat: OldChat | None) -> dict[str, Any]:
-        """Returns the graph's final state."""
+        """Returns the graph's final state.
+
+        `input` and `context` are the arguments of `invoke`. The other methods call this input `host_input`, to tell it
+        from the input of the run. `old_chat` is a chat to import from the app's earlier checkpointer.
+        """
         if old_chat:
             await old_chat.copy_to(self._saver, whole_conversation(self._execution))
+        # The graph gets placeholders for the attachments that a model has rejected in earlier turns. If `model` names
+        # one, only its rejections count.
         rejected = await read_rejected(self._execution, whole_conversation(self._execution), model)
         self._saver.rejected = RejectedAttachments(rejected)
         try:
             return await self._run_graph(input, context)
         finally:
-            self._usage.store_rest()
+            self._usage.store_rest()  # the records of model calls that no append of the graph has carried
 
     async def _run_graph(self, host_input: Any, context: Any) -> dict[str, Any]:
         first_checkpoints = self._store.state.invocations[self._run_id]  # by the name of each begun invocation
@@ -118,14 +124,18 @@ class Invocation:
         if resumed:
             if not is_finished:
                 resumed = await resumed.prepare(self._live_events)  # a changed decision rolls the state back
+            # The changes that the failed runs have made to the runtime context count for this run, too.
             self._contexts.run_ids = resumed.run_ids
 
         if is_finished:
+            # The graph does not run again. Apply its stored changes to the context, and return the state that it had
+            # when the next invocation began.
             self._contexts.restore(OUTERMOST, context)
             next_invocation = begun[begun.index(self._name) + 1]
             return await state_at(self._graph, self._thread_id, first_checkpoints[next_invocation])
 
         if "messages" in self._graph.channels:
+            # Load the texts that earlier hosts have streamed to readers, and that no graph node has saved in a message.
             await self._unsaved_replies.take_over()
         start = await self._choose_start(host_input, resumed, has_begun=self._name in first_checkpoints)
         await self._end_determinism_check()

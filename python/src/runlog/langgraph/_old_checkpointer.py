@@ -25,7 +25,7 @@ from ._private_api import PREVIOUS, is_transcript_pointer
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_FIRST_CHECKPOINTS = {"step": -1}  # a filter that finds one checkpoint of each namespace
+_FIRST_CHECKPOINTS = {"step": -1}  # a filter for the first checkpoint of each namespace, which has this step
 # The errors of a checkpoint that cannot be deserialized. Other errors, such as an outage, must fail the run.
 _UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)
 
@@ -63,7 +63,10 @@ class OldCheckpointer:
         return parent if parent and parent.checkpoint["id"] != saved.checkpoint["id"] else None
 
     async def last_until(self, root: CheckpointTuple, saved: CheckpointTuple | None) -> CheckpointTuple | None:
-        """Goes back from a subgraph's checkpoint to the last one that does not belong to a turn after `root`."""
+        """Goes back from a subgraph's checkpoint (`saved`) to the last one that does not belong to a turn after `root`.
+
+        `root` is the checkpoint of the outer graph at which the import ends.
+        """
         # `parents[""]` is the outer graph's checkpoint from which the subgraph was called. These ids sort by time.
         while saved and saved.metadata["parents"].get("", "") > root.checkpoint["id"]:
             saved = await self.parent(saved)
@@ -78,6 +81,7 @@ class OldCheckpointer:
         """
         messages = await self._messages(saved)
         yield saved, messages
+        # Leave out the last message of the conversation: it is new, so the old checkpointer cannot have it.
         stored, logged = chat_messages_in(messages), chat_messages_in(conversation[:-1])
         if stored and logged and stored[-1].id == logged[-1].id:
             return
@@ -114,6 +118,7 @@ class OldCheckpointer:
     async def deltas(self, saved: CheckpointTuple) -> tuple[JsonObject, list[PendingWrite]]:
         """Returns the last stored values of the state's keys that a checkpoint lacks, and the writes since then."""
         missing = saved.checkpoint["channel_versions"].keys() - saved.checkpoint["channel_values"].keys()
+        # START and the names with ":" are LangGraph's own channels, and not keys of the state.
         channels = sorted(name for name in missing if ":" not in name and name != START)
         old = self._checkpointer
         if not channels or not hasattr(old, "get_delta_channel_history"):  # it came with LangGraph 1.2

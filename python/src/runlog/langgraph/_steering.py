@@ -1,4 +1,7 @@
-"""Gives a running graph new user messages: those sent with a decision, and with the option `steer` those of the inbox.
+"""Gives a running graph new user messages, from two sources.
+
+A person can send messages together with a decision on an interrupt. And with the option `steer`, the graph gets the
+messages that arrive while the run is active, which wait in the run's *inbox*.
 
 A user message must not come between a tool call and its result. So the messages wait until it is the model's turn, and
 are then appended to `messages` in the checkpoint that is being saved.
@@ -41,6 +44,7 @@ class SteeringMessages:
             added += await self._read_inbox_once(messages[-1], parent_id)
         messages += [human_message(message) for message in added]
         added_ids = [message["id"] for message in added]
+        # The last of these messages now ends the list. The inbox must not be read again after it.
         self._read_after.update(added_ids)
         return added_ids
 
@@ -65,14 +69,15 @@ class SteeringMessages:
 
     def _is_in_conversation(self, messages: list[Any]) -> bool:
         """Reports whether a subgraph talks to the user. An agent inside a tool, or with a task of its own, does not."""
-        given = self._store.state.given_messages
+        given = self._store.state.given_messages  # the ids of the conversation's messages that were input
         return current_step() is self._outer_step and any(field_of(one, "id") in given for one in messages)
 
     async def _read_inbox(self, parent_id: str) -> list[JsonObject]:
         await self._store.flush()  # readers get the results of tools first
+        # This read is a step. Its name contains the id of the parent checkpoint, which is the same on a new host.
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
-        old = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}
-        return [*new_messages(inputs, old).values()]
+        old_ids = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}
+        return [*new_messages(inputs, old_ids).values()]
 
 
 def _is_models_turn(messages: Any) -> bool:

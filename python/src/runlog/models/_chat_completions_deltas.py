@@ -79,9 +79,9 @@ def _merge_object(merged: JsonObject, delta: JsonObject) -> None:
 def _merged_scalar(name: str, old: Any, new: Any) -> Any:
     """Concatenates texts. Any other value replaces the old one, unless it is empty."""
     if isinstance(new, str) and isinstance(old, str):
-        # A tool's name can also be streamed in pieces, so it counts as repeated only if it is equal.
-        is_repeated = new == old if name == "name" else bool(old)
-        return old if name in _REPEATED_FIELDS and is_repeated else old + new
+        if name == "name":  # a tool's name can also be streamed in pieces, so it counts as repeated only if it is equal
+            return old if new == old else old + new
+        return old if name in _REPEATED_FIELDS and old else old + new
     is_empty = new is None or new == ""
     return old if is_empty and old is not None else new
 

@@ -41,21 +41,22 @@ class HttpxClientCache:
     """A cache with one client of each class for each process and event loop, because connections belong to these."""
 
     def __init__(self, transport: Any = None) -> None:
+        """`transport` is the program's own httpx transport, if it has given one. All clients then send through it."""
         self._transport, self._lock = transport, threading.Lock()
         self._clients: dict[_ClientKey, Any] = {}
 
-    def get(self, http: Any, class_name: str) -> Any:
+    def get(self, package: Any, class_name: str) -> Any:
         """Returns a `Client` or an `AsyncClient` of httpx or httpx2."""
-        key = _ClientKey(self._loop_for(class_name), class_name, http, os.getpid())
+        key = _ClientKey(self._loop_for(class_name), class_name, package, os.getpid())
         with self._lock:
             if key not in self._clients or self._clients[key].is_closed:
                 self._drop_clients_of_closed_loops()
-                self._clients[key] = self._new_client(http, class_name)
+                self._clients[key] = self._new_client(package, class_name)
             return self._clients[key]
 
-    async def get_async(self, http: Any) -> Any:
+    async def get_async(self, package: Any) -> Any:
         """Returns an `AsyncClient` that closes its connections at the end of the event loop."""
-        client = self.get(http, "AsyncClient")
+        client = self.get(package, "AsyncClient")
         if self._loop_for("AsyncClient") and not hasattr(client, "closing"):
             # The event loop closes this generator at its end, and the generator then closes the client.
             client.closing = _close_with_loop(client)
@@ -63,7 +64,9 @@ class HttpxClientCache:
         return client
 
     async def call_outside_run(self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
-        """Calls `send` without the run's context variables, which a pooled connection would keep in Python 3.15.
+        """Calls `send` without the run's context variables.
+
+        In Python 3.15, a pooled connection would otherwise keep the variables of the run that has opened it.
 
         If the program has given its own transport, the context stays, because that transport may need the current step.
         """
@@ -79,11 +82,11 @@ class HttpxClientCache:
             keys = [key for key in self._clients if key.loop == loop and key.class_name == class_name]
             return [self._clients.pop(key) for key in keys]
 
-    def _new_client(self, http: Any, class_name: str) -> Any:
+    def _new_client(self, package: Any, class_name: str) -> Any:
         # Runs share a client. With cookies, a redirect would get those of other users.
         no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))
-        limits = http.Limits(**_LIMITS)
-        client_class = getattr(http, class_name)
+        limits = package.Limits(**_LIMITS)
+        client_class = getattr(package, class_name)
         return client_class(transport=self._transport, limits=limits, cookies=no_cookies)
 
     def _drop_clients_of_closed_loops(self) -> None:

@@ -29,7 +29,9 @@ from ._unused_transport_warning import TransportUse
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
-_CALLERS_SCOPE: Any = object()  # not None, which `current_step` returns outside steps
+# The default of `place`, which stands for the run or the step of the caller. It cannot be None, because a program
+# passes None when it calls `current_step` outside steps.
+_CALLERS_SCOPE: Any = object()
 _STOPPED = "the run or the step of this job has stopped on this host"
 _shared_clients = HttpxClientCache()
 
@@ -54,9 +56,9 @@ def transport_for(
     `transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
     follows `HTTPS_PROXY`. Take your own from the same package as the client, httpx or httpx2.
 
-    A step has five attempts, unless `retry` says otherwise. It follows `Retry-After`. Its `when` gets a ModelError,
-    or a TimeoutError after `timeout`, which limits each attempt. After the last one, the SDK gets the provider's
-    error. If there is none, it gets the status 502, or 504 after a timeout.
+    Each request is a step with five attempts, unless `retry` says otherwise. The pauses follow `Retry-After`. `timeout`
+    limits each attempt. The function `when` of `retry` gets a ModelError, or a TimeoutError. After the last attempt,
+    the SDK gets the provider's error. If there is none, it gets the status 502, or 504 after a timeout.
 
     With `silent`, the replies do not become part of the conversation. Inside a tool, they never do.
 
@@ -114,7 +116,7 @@ def _context_of(scope: Run[Any] | Step | None) -> Context:
     if isinstance(scope, Run):
         context = scope._execution.held_run.context.copy()
     elif isinstance(scope, Step):
-        step_context = scope._work.context
+        step_context = scope._work.context  # `_work` is the step's attempt
         agent_context = scope._work.writer.held_run.context
         # If the worker of a shared queue has called the step, the step's context can be that of another run.
         is_in_own_run = step_context.get(run_of_agent) is agent_context[run_of_agent]

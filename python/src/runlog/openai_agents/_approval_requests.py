@@ -20,6 +20,7 @@ class ApprovalRequest(NamedTuple):
     """A tool call that waits for an approval."""
 
     interrupt_id: str
+    """The id of the tool call. For a tool of an inner agent, it is `OUTER_CALL_ID/INNER_CALL_ID`."""
     call_id: str
     """The call that readers see. For a tool of an inner agent, it is the call of that agent."""
     item: ToolApprovalItem
@@ -51,7 +52,10 @@ class Approval(NamedTuple):
 
 
 def requests_of(state: RunState[Any]) -> list[ApprovalRequest]:
-    """Returns the approval requests of a state. Those of inner agents come last."""
+    """Returns the approval requests of a state. Those of inner agents come last.
+
+    `logged_id` replaces an id that is too long for the log with a hash.
+    """
     inner = []
     for call_id, result in paused_tools(state).items():
         for item in result.interruptions:

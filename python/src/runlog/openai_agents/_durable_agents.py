@@ -75,6 +75,7 @@ class DurableCopies:
     def adopt(self, state: RunState[Any]) -> None:
         """Makes a run that has waited for approvals continue with the copies."""
         original = self._invocation.agent = original_of(current_agent(state))
+        # The copy becomes the current agent, and the owner of the open approvals of the original.
         replace_current_agent(state, self.agent(original), lambda owner: original_of(owner) is original)
         self._invocation.calls = replace_open_calls(state, self._tool, self._handoff)
 
@@ -188,6 +189,7 @@ class _Provider(ModelProvider):
         self._provider, self._wrap = provider, wrap
 
     def __deepcopy__(self, _: object) -> "_Provider":
+        """Returns a shallow copy, so that its models still belong to the same invocation."""
         return copy.copy(self)
 
     def get_model(self, model_name: str | None) -> Model:

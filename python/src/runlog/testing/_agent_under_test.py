@@ -15,7 +15,8 @@ from .._summary import Summarize, summarizing
 from .._typed import AnyAgent, name_of_agent
 from ._effects import Effect
 
-Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would reject a dict[str, Agent]
+# The keys are of the type AnyAgent. They are declared as Any, because mypy would otherwise reject a dict[str, Agent].
+Agents = Mapping[Any, Agent]
 
 _USAGE = "the first argument of crash_test must be a function that takes `effect` and returns the agent"
 
@@ -25,7 +26,9 @@ class AgentUnderTest:
     """The arguments of `crash_test`, which describes them."""
 
     create: Callable[[Effect], Any]
+    """Takes `effect`, and returns the main agent."""
     agent: AnyAgent | None
+    """The name of the main agent, as a string or a TypedAgent."""
     input: JsonObject
     metadata: JsonObject | None
     decide: Callable[[JsonObject], Any] | None

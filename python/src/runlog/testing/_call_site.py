@@ -12,6 +12,7 @@ _LIBRARIES = {*sys.stdlib_module_names, "runlog", "agents", "anyio", "langgraph"
 def line_of_caller() -> str:
     """Returns ` (FILE:LINE)`. A step in a task of its own, as in `gather`, gets the line that waits for it."""
     frame: FrameType | None = sys._getframe()
+    # Go up the stack until the frame in which the event loop runs the current task.
     while frame and frame.f_globals.get("__name__") != "asyncio.events":
         if line := line_of_frame(frame):
             return line
@@ -19,7 +20,8 @@ def line_of_caller() -> str:
     # The stack has no user code. Search the tasks that have created this task instead.
     task: Any = asyncio.current_task() if frame else None
     while task:
-        creator = getattr(task.remove_done_callback, "creator", None)  # `watch_races` has stored this weak reference
+        # `watch_races` has replaced this method with an object that has a weak reference to the task's creator.
+        creator = getattr(task.remove_done_callback, "creator", None)
         task = creator() if creator else None
         if not task:
             break
