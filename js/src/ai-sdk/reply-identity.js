@@ -9,7 +9,8 @@
  * @property {any[]} [first] chunks to stream first, which correct the frontend's copy of the reply to `parts`
  * @property {string} [runId] the run's id in the cluster. It is absent if no run was created, because another tab has
  *   sent the same already, or has continued the chat
- * @property {number} [from] if the run has taken the user message from its inbox, the offset at which it did so
+ * @property {number} [from] if the user message has reached a run that was working already (through its inbox), the
+ *   offset at which the run took it
  * @property {boolean} [isSilent] whether there is nothing to stream, for example because the run has taken this user
  *   message together with the next one, and replies to both at once
  */
@@ -22,7 +23,7 @@ export const chosenReplyIds = new WeakMap();
 
 /**
  * Returns the id of the reply to a message: the id that an app has chosen, or else one derived from the message's id.
- * @param {any} [userMessage] a UI message
+ * @param {any} [userMessage] a UI message. A reply without a message before it has the id "first-answer"
  */
 export const replyIdOf = (userMessage) => chosenReplyIds.get(userMessage) ?? `${userMessage?.id ?? "first"}-answer`;
 
@@ -38,7 +39,8 @@ export function withReplyId(userMessage, id) {
 }
 
 /**
- * Returns the reply that a run writes.
+ * Returns the reply that a run writes. If the conversation ends with a reply, for example one that has waited for an
+ * approval, the run continues that one. Otherwise it begins a new one.
  * @param {string} runId
  * @param {any[]} messages the conversation up to the user message of the run
  * @returns {Reply}

@@ -20,12 +20,13 @@ import { fallback } from "../errors.js";
  */
 export async function cancelReplacedInQueue({ runs, queued = [] }, replaced, { ask, cancel }) {
   // The trial succeeds if the queue has run empty meanwhile. The edit must then take the position of the first replaced
-  // run, so it gets the same parent: the one that this run names, or else the run ahead of it.
+  // run, so it gets the same parent: the one that this run names, or else the run ahead of it in the queue. Ahead of
+  // the whole queue is the thread's newest run, `runs[0]`.
   const [first] = replaced;
   const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
   // A run that was created with `newBranch` is its own parent.
-  const point = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
-  const createdRunId = await ask({ ...point, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
+  const branchPoint = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
+  const createdRunId = await ask({ ...branchPoint, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
   if (createdRunId) return createdRunId;
   // The newest run is cancelled first, so that none of them can start meanwhile.
   for (const { runId } of [...replaced].reverse()) await cancel(runId);

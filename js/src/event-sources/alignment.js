@@ -6,6 +6,11 @@
 //   may divide a text differently ("Hel", "lo" matches "Hello"), and may interleave different texts differently.
 // - A *notice* is a CUSTOM or RAW event. It may be missing on either side.
 // - All other events are *strict*: both sides must have them in the same order.
+//
+// Strict events and deltas are *required*: if the log has one, the replay must send it.
+//
+// AG-UI's *_CHUNK events have no START and END. The first chunk of a text opens a *stream*, later chunks may omit its
+// id, and most other events close it. So each side tracks its open streams (`ChunkStreams`), to know a chunk's text.
 import { ChunkStreams } from "./chunk-streams.js";
 import { divergedError, noticeOf } from "./event-comparison.js";
 import { ParsedEvent } from "./parsed-event.js";
@@ -85,6 +90,7 @@ export class Alignment {
     else if (sent.kind === "strict") await this.#matchStrict(sent);
     else if (sent.text === "") await this.#matchEmptyDelta(sent);
     else await this.#matchDelta(sent);
+    // If this event ends streams of chunks, the replay has now passed the end of their texts.
     this.#unmatched.texts.closeStreams(sent);
   }
 
@@ -104,6 +110,7 @@ export class Alignment {
     this.#missingSize = 0;
     // These events will be stored. Parsing them updates the chunk streams of the log's side.
     for (const { event } of events) new ParsedEvent(event, this.#storedStreams);
+    // `rest` is the event without the characters that the log has already.
     return events.map(({ rest }) => rest);
   }
 
@@ -114,6 +121,8 @@ export class Alignment {
   async #matchStrict(sent) {
     while (!this.#unmatched.hasStrict) {
       if (await this.#readStored(sent)) continue;
+      // The log has ended, so this event is new. If it ends a text, the replay must have sent all that is stored of it.
+      // The first argument would be the stored event, for which `sent` stands in.
       this.#unmatched.texts.checkNoTextBefore(sent, sent);
       this.#unmatched.notices.dropBefore(Infinity);
       return this.#addMissing(sent);
@@ -133,6 +142,7 @@ export class Alignment {
         texts.matchFirstSegment(sent);
         continue;
       }
+      // A barrier is a stored event that ends all texts, such as RUN_FINISHED. No more of this text can follow it.
       const { barrier } = this.#unmatched;
       if (barrier) throw divergedError(barrier, sent, "delta");
       if (!(await this.#readStored(sent))) return this.#addMissing(sent);
@@ -210,6 +220,8 @@ export class Alignment {
    * @param {ParsedEvent} sent
    */
   #breaksStoredStream(sent) {
+    // `closes` lists the streams that an event ends. Compute it for the log's side, on a copy, and compare it with that
+    // for the replay's side.
     const streams = new ChunkStreams();
     streams.open = [...this.#storedStreams.open];
     return new ParsedEvent(sent.event, streams).closes.some((key) => !sent.closes.includes(key));

@@ -1,5 +1,5 @@
-// `serve` gets ready runs from the cluster with claims. This file executes one such run: it builds the context that the
-// agent gets, calls the agent, and reports the outcome to the program.
+// `serve` asks the cluster for runs that need a host. Such a request is a *claim*. This file executes one claimed run:
+// it builds the context that the agent gets, calls the agent, and reports the outcome to the program.
 //
 // The response to the claim usually has the run's input, messages and metadata. What it lacks is read here.
 import { readInput, readMessages } from "../cluster/run-history.js";

@@ -30,6 +30,7 @@ export const isUnfinished = (request, body) =>
 /**
  * Reports whether a retrieval is a poll inside the function of another step (`outer`). Such a poll is not stored while
  * the response is unfinished. Otherwise each retry of the outer step would get the stored "in_progress" again.
+ * `retrieves` is the `Background` that the request polls for.
  * @type {(scope: import("../types.js").Scope, request: ModelRequest) => boolean}
  */
 export const isPlainPoll = ({ outer }, { retrieves, streams }) =>
@@ -37,7 +38,7 @@ export const isPlainPoll = ({ outer }, { retrieves, streams }) =>
 
 /**
  * Reads the arguments of `fetch` as a retrieval. It returns undefined unless they retrieve a background response that
- * this run has begun, on this host or an earlier one.
+ * this run has begun, on this host or an earlier one. It also adds that response to `backgroundsOf`.
  * @param {Steps} steps
  * @param {any} input
  * @param {RequestInit} [init]
@@ -61,9 +62,9 @@ export function readRetrieval(steps, input, init) {
     // A GET has no body. This one stands in for it, so that the step gets a name like that of other model calls.
     body: { model, previous_response_id: id, background: true },
     model,
-    text: id,
+    text: id, // stands in for the text of the body
     streams,
-    isList: false,
+    isList: false, // it does not ask for a stream as a JSON array
     headers,
     signal: init?.signal ?? input.signal,
     retrieves,

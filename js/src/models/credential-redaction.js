@@ -6,7 +6,7 @@ import { objectsIn } from "./provider-json.js";
 /** The names of the headers, URL parameters and settings that have a credential. */
 const credentialName = /auth|key|token|secret|cookie|sig|credential|^code$/i;
 
-/** A shorter value is a dummy key, and could be a normal word. */
+/** A value with fewer characters is not redacted. It is a dummy key such as "none", and could be a normal word. */
 const minKeyLength = 8;
 
 /**
@@ -31,6 +31,7 @@ function credentialsOf({ url, headers, body }) {
   // "Bearer KEY" also counts word by word.
   const valuesAndWords = values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]);
   const keys = [...valuesAndWords, url.username].filter((key) => key.length >= minKeyLength);
+  // The password of a URL is redacted at any length.
   return url.password ? [...keys, url.password] : keys;
 }
 

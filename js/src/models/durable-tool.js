@@ -31,6 +31,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     const caller = callerOf();
     const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
+    // If the run comes only from the async context, and other agents are working, it can be the wrong run.
     warnIfUnbound(caller);
     if (!caller) return work(stepOutsideRuns());
 
@@ -49,6 +50,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     const { callId, isDenied } = match;
     // A denied call gets here only if its tool has begun in an earlier run. It must not run a second time.
     const toolOptions = isDenied ? { ...options, repeat: false } : options;
+    // When the tool has ended, its call has a result, and a later call of the model may have the same id.
     return runner
       .tool(callId, work, toolOptions)
       .finally(() => pairingOf(caller.steps).callsWithoutResult.delete(callId));
@@ -60,7 +62,7 @@ const stepOutsideRuns = () => ({
   key: crypto.randomUUID(),
   attempt: 1,
   signal: new AbortController().signal,
-  [markSymbol]: null,
+  [markSymbol]: null, // a real step has the identity of its scope here
 });
 
 /**

@@ -2,7 +2,8 @@
 // conversion. This file then removes what would make the provider reject the request:
 //
 //   - attachments that the model has rejected before. A placeholder text replaces each
-//   - Anthropic's thinking, if the messages before it are no longer those with which it was signed
+//   - Anthropic's thinking blocks, if the messages before them have changed. Anthropic signs each block together with
+//     these messages
 import { filesOf } from "../conversation/attachment-parts.js";
 import { readAhead } from "../conversation/rejected-attachments.js";
 import { flagOf, optionError } from "../options/value-checks.js";
@@ -36,14 +37,16 @@ const requestFields = {
 
 /** @type {typeof import("../../models.js").historyFor} */
 export async function historyFor(run, api, options) {
+  // `api` can also name a framework, such as "mastra". Its messages are converted from those of a provider's API.
   if (Object.hasOwn(frameworks, api))
     return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
   const scope = scopeOf(run);
   const { maxChars, model, withThinking } = checkArguments(api, options);
   await scope.ready();
   const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
-  // This run can add results to the tool calls of earlier runs. The prompt has those up to a stored log position, so
-  // that every host gets the same prompt. `steps.keep` keeps the run open during a request.
+  // This run can add results to the tool calls of earlier runs. `storeDenials` adds those of denied calls, and returns
+  // a log position that a step has stored. The prompt has only the results up to that position, so that every host
+  // gets the same prompt. `steps.keep` keeps the run on this host during a request.
   const resultsEnd = await storeDenials(steps, scope);
   const conversation = await steps.keep(() => conversationOf(steps));
   const query = { format: api, maxChars, model, resultsHead: resultsEnd?.runId, resultsAt: resultsEnd?.at };

@@ -55,7 +55,7 @@ export function outputTokensOf(input, output, total) {
 export const emptyObject = () => Object.create(null);
 
 /**
- * Copies the fields of a later frame into an object. `null` does not overwrite an earlier value.
+ * Copies the fields of a later frame (one event of a stream) into an object. `null` overwrites no earlier value.
  * @param {Json} into
  * @param {Json} from
  */

@@ -39,8 +39,8 @@ const childrenOf = perObject((/** @type {AbortSignal} */ parent) => {
 });
 
 /**
- * Returns a controller that also aborts with a signal of a run. It lives as long as that signal. In Node.js 20, a
- * signal of `AbortSignal.any` lives for ever if somebody leaves a listener on it.
+ * Returns a controller that also aborts with a signal of a run. It lives as long as that signal. `AbortSignal.any` is
+ * not used here, because in Node.js 20 its signal lives for ever if somebody leaves a listener on it.
  * @param {AbortSignal} parent
  */
 export function childController(parent) {
@@ -50,7 +50,8 @@ export function childController(parent) {
   return child;
 }
 
-const followerOf = perObject(childController);
+/** Returns one child controller for each signal, always the same. */
+const sharedChildOf = perObject(childController);
 
 /**
  * Returns a signal that aborts with a caller's signal. All its users together add one listener to that.
@@ -59,4 +60,4 @@ const followerOf = perObject(childController);
  * @returns {Signal}
  */
 export const sharedSignal = (signal) =>
-  !signal || signal.aborted ? signal : /** @type {Signal} */ (followerOf(signal).signal);
+  !signal || signal.aborted ? signal : /** @type {Signal} */ (sharedChildOf(signal).signal);

@@ -12,7 +12,8 @@ import { publicText } from "../steps/public-error.js";
  * @property {number} [status]
  * @property {string} [refusal] the message, if runlog has rejected something as too large. Readers of the run may see
  *   it
- * @property {{ code: string, message: string }} [public] of the outermost PublicError that the exception is or wraps
+ * @property {{ code: string, message: string }} [public] what readers of the run may see. It comes from the outermost
+ *   PublicError that the exception is or wraps
  * @property {Record<string, unknown>} [members] its other properties that are numbers, booleans or short strings
  */
 

@@ -5,7 +5,9 @@ import { runPath, threadPath } from "../cluster/api-paths.js";
 /** @import { Stored } from "./step-record.js" */
 
 /**
- * Returns the path of a page of step records. The first page also has those of the earlier and the retried runs.
+ * Returns the path of a page of step records. The first page also has the records of two kinds of other runs:
+ * - `earlier`: those that have resumed the same interrupt, and did not finish
+ * - `retried`: the failed runs that this one retries
  * @param {string} runId
  * @param {number | undefined} from undefined for the first page
  * @param {boolean} joined whether the node may join a start record with its outcome into one row

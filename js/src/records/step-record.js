@@ -5,6 +5,9 @@
 //   { retry: name }       an attempt has failed, and another one follows
 //   { step: name, … }     the outcome: a value, an error or an interruption
 //   { cancelled: name }   the agent has stopped waiting for the step
+//
+// A *retry* of a run is a new run that continues a failed one. It gets the records of the failed run, too. Some of them
+// are *optional*: their steps began after the failure, such as a refund. If the retry succeeds, it need not call these.
 import { typesKey } from "../value-codec.js";
 /** @import { Note, Usage } from "../types.js" */
 
@@ -15,19 +18,21 @@ import { typesKey } from "../value-codec.js";
  * @property {import("../value-codec.js").Types} [types] of the value
  * @property {"text" | "json"} [result] for a tool: the value is in the TOOL_CALL_RESULT before the record, in this
  *   format
- * @property {number} [emitted] how many events directly before the record the value refers to
+ * @property {number} [emitted] the step's value refers to events that the step has emitted. This is their number. They
+ *   are directly before the record in the log
  * @property {any[]} [events] the events that `emitted` counts. `attachEvents` adds them
  * @property {string} [error]
  * @property {string} [stack] of the error
  * @property {import("./exception-codec.js").Cause} [cause] of the error
- * @property {string} [code] says why the step has failed, if its function has not thrown by itself
+ * @property {string} [code] a reason for the failure other than an exception of the function, such as a timeout
  * @property {string} [runId] of the child that has not completed
  * @property {string[]} [by] the inner steps whose failures have ended the function
  * @property {number} [tookMs] how long the function has run. Older versions do not store it
  * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
- * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
- * @property {number} [turn] its position among the optional records of retried runs. The node adds this
+ * @property {boolean} [retried] whether the record is from a failed run that this run retries. It is added on reading
+ * @property {number} [turn] for an optional record, a number that the node adds. The agent gets the results of optional
+ *   steps in the order of these numbers
  * @property {Note[]} [notes] what the step has added to the terminal event, such as interrupts
  * @property {import("../context/change-tracker.js").Changed} [context] what the step has changed in the context of its
  *   framework
@@ -38,9 +43,9 @@ import { typesKey } from "../value-codec.js";
  * @property {any} record
  * @property {number} epoch of the host that has stored it
  * @property {number} time
- * @property {boolean} [optional] the step began after a failure that a retry tries again. The agent need not call it,
- *   and its outcome has no position in the order
- * @property {boolean} [joined] the outcome also stands for the `begin` directly before it, and has its time
+ * @property {boolean} [optional] whether the record is optional (see the top of this file)
+ * @property {boolean} [joined] whether the node has merged the outcome with the start record directly before it. `time`
+ *   is then that of the start
  */
 
 /**

@@ -32,8 +32,9 @@ export function finishedEvent({ runId, threadId }, notes, usage) {
 }
 
 /**
- * Returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it
- * can contain what only the host may know. They do get that of a PublicError.
+ * Returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it can
+ * contain what only the host may know. They do get that of a RunlogError, of a PublicError (`publicIn`), and the
+ * message with which runlog has rejected something as too large (`refusalIn`).
  * @param {unknown} error
  * @param {Usage[]} [usage]
  */

@@ -46,7 +46,8 @@ export class ApprovedCalls {
    */
   #expected = new Map();
   /**
-   * The ids of the calls that have a step, or that are left to the browser or to the host's own code.
+   * The ids of the calls that `check` need not examine: they have a step, or the browser or the host's own code
+   * executes them. The adapters add these ids.
    * @type {Set<string>}
    */
   settled = new Set();
@@ -72,7 +73,8 @@ export class ApprovedCalls {
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
     if (approvalMissingFrom(interrupts, run, isYes)) {
-      // The history has only the branch of the run. The interrupt can be in another branch of the thread.
+      // The run approves an interrupt that the history lacks. The history has only the run's branch, so look in the
+      // whole thread. If the interrupt is not there either, its run was deleted.
       const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#requestOptions);
       const outdated = approvalMissingFrom(thread.interrupts, run, isYes);
       if (outdated) throw this.#fail(outdatedApproval(outdated.interruptId));
@@ -99,8 +101,8 @@ export class ApprovedCalls {
   }
 
   /**
-   * Calls `run.history()` for an adapter. If an approval is outdated, it fails the run even if the agent catches the
-   * error. Only a loop that the user has written may catch that error and continue.
+   * Calls `run.history()` for an adapter. That call throws if an approval is outdated. An agent with a loop of its own
+   * may catch the error and continue. With an adapter it must not, so this also fails the run.
    * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
    */
   historyOf(run) {
@@ -117,7 +119,10 @@ export class ApprovedCalls {
     return this.#fail(outdatedApproval(interrupt.id));
   }
 
-  /** Reports whether the edited arguments in the run's decisions come from a credential with `write` itself. */
+  /**
+   * An approver can edit the arguments of a call. This reports whether a credential with the permission `write` has
+   * sent these edits itself, and has not only forwarded them for somebody else.
+   */
   hasTrustedEdits() {
     return hasTrustedEdits(this.#nodes, this.#heldRun);
   }
@@ -131,16 +136,16 @@ export class ApprovedCalls {
   }
 
   /**
-   * Throws unless the messages that the program has passed have a call as the approver saw it, or as the conversation
-   * has it. If they differ, the program may have lowered an amount, or a frontend may have raised it. So neither
-   * version runs.
+   * A program can pass its own messages to an adapter. This throws unless they have an approved call as the approver
+   * saw it, or as the conversation has it. If they differ, the program may have lowered an amount, or a frontend may
+   * have raised it. So neither version runs.
    * @param {ApprovedCall} call
    * @param {{ name: string, input: unknown }} given the call in the program's messages
-   * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
+   * @param {unknown[]} equivalentInputs other inputs to accept, such as the approved one after a schema has parsed it
    */
-  checkGiven(call, { name, input }, forms) {
+  checkGiven(call, { name, input }, equivalentInputs) {
     const versions = [call, ...call.logged];
-    const allowedInputs = [...versions.map((version) => inputIn(version.arguments)), ...forms];
+    const allowedInputs = [...versions.map((version) => inputIn(version.arguments)), ...equivalentInputs];
     const hasSameName = versions.some((version) => version.name === name);
     const equalsInput = (/** @type {unknown} */ allowed) =>
       allowed !== undefined && canonicalJson(allowed) === canonicalJson(input);
@@ -152,10 +157,10 @@ export class ApprovedCalls {
   /**
    * Throws if the agent has ended without executing an expected call. It reads the conversation only if a call has no
    * step.
-   * @param {(id: string) => boolean} isTaken whether a tool has run for a call, or a new interrupt is about it
+   * @param {(id: string) => boolean} isHandled whether a tool has run for a call, or a new interrupt is about it
    */
-  async check(isTaken) {
-    const remaining = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isTaken(id));
+  async check(isHandled) {
+    const remaining = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isHandled(id));
     if (remaining.length === 0) return;
     /** @type {History} */
     const { messages } = await this.#nodes.json(

@@ -2,8 +2,11 @@
 // what the rest of the package uses. Its life cycle is: `call` (the agent), `ready` (before the first step), `perform`
 // (for each step), and `finish`.
 //
-// A *scope* is code that calls steps: the agent, or the function of one step. An *earlier run* has resumed the same
-// interrupt as this run, and did not finish.
+// Terms:
+// - A *scope* is code that calls steps: the agent, or the function of one step.
+// - The *journal* has the step records and events that earlier hosts of this run have stored.
+// - An *earlier run* has resumed the same interrupt as this run, and did not finish.
+// - A *loop* is a framework's cycle of model calls and tools, such as one `invoke`. An agent can run several.
 //
 // Other copies of this package use `Steps` and the objects that it leads to. So their public properties keep their
 // names.
@@ -67,7 +70,10 @@ export class Steps {
    * @type {(() => void) | undefined}
    */
   #stopTrackingScopes;
-  /** @type {Promise<History & { resume?: Json[] }> | undefined} */
+  /**
+   * The cached result of `history`.
+   * @type {Promise<History & { resume?: Json[] }> | undefined}
+   */
   #history;
 
   /** Whether the run has an agent function, and not just an iterable of events. */
@@ -98,8 +104,8 @@ export class Steps {
    */
   expectedModels = new Set();
   /**
-   * Checks that run when the agent has returned and its steps have ended. `pauses`: the run ends with an interrupt.
-   * @type {Array<(pauses: boolean) => void>}
+   * Checks that run when the agent has returned and its steps have ended.
+   * @type {Array<(endsWithInterrupt: boolean) => void>}
    */
   lastChecks = [];
   /**
@@ -180,7 +186,9 @@ export class Steps {
     if (this.globalHooks) {
       for (const installHook of beforeAgents) installHook();
     }
+    // Track the current scope in the async context. `forbid` turns that off again, because it slows all promises.
     this.#stopTrackingScopes = followAgent();
+    // Global hooks are not given a run. They find the running agents and their conversations in `workingAgents`.
     if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context).messages?.slice());
     try {
       return await this.#agentScope.enter(() => agent(context));
@@ -271,6 +279,7 @@ export class Steps {
    * @param {Scope} scope
    */
   refusal(scope) {
+    // `isJob`: the caller may be a job of a queue that other runs share. Its promise must settle, or they would hang.
     if (scope.isStopped) {
       const refusal = scope.refusals.refuse(scope.stopReason, isJob());
       refusal.catch(() => {}); // the agent need not await it
@@ -511,7 +520,10 @@ export class Steps {
     return this.#agentScope.notes.some(({ interrupt }) => interrupt?.toolCallId === id);
   }
 
-  /** Whether the cluster is known to hide step records from readers. An old one would show them. */
+  /**
+   * Whether the cluster is known to hide step records from readers. An old one would show them. `served` says that the
+   * run comes from a claim of `serve`.
+   */
   get hidesRecords() {
     return this.#heldRun.served || this.#parts.journal.clusterHasRecords;
   }

@@ -1,5 +1,6 @@
-// Each step writes a start record, but its function usually need not wait for that. So the record is *deferred*: it
-// goes with the run's next append, which for a quick step is that of its own outcome.
+// Each step writes a start record, which tells later hosts that it has begun. Its function usually need not wait for
+// that write. So the record is *deferred*: it goes with the run's next append, which for a quick step is that of its
+// own outcome.
 /** @import { HeldRun, Timer } from "../types.js" */
 
 /** A start record that nobody waits for is sent after this time at the latest. */

@@ -1,5 +1,8 @@
 // The public methods that start steps, as both `run` and the `step` argument of a step's function have them. Each checks
 // its arguments, and passes the call on to a scope: the agent, or the function of a step.
+//
+// The helpers whose names end with `Of` do the checks. Each throws for an invalid argument, and otherwise returns what
+// the scope needs, such as the function to run (`workOf`) or the thing to wait for (`sleepOf`).
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./argument-checks.js";
 import { StepInterrupted } from "./errors.js";
 /** @import { Clock, PlainRunner, Scope } from "../types.js" */
@@ -7,7 +10,8 @@ import { StepInterrupted } from "./errors.js";
 /**
  * @param {Scope} scope
  * @param {Clock} clock
- * @param {boolean} [doubtful] the caller may be inside another step, and the runtime cannot tell
+ * @param {boolean} [doubtful] true if the caller may be inside another step. A runtime without AsyncLocalStorage cannot
+ *   tell that after an `await`
  * @returns {PlainRunner}
  */
 export function stepMethodsOf(scope, clock, doubtful) {
@@ -26,7 +30,7 @@ export function stepMethodsOf(scope, clock, doubtful) {
       return result;
     },
     changed: (name) => scope.changed(nameOf("changed", name)),
-    sleep: (name, time, ...extra) => scope.wait(nameOf("sleep", name), sleepOf(time, clock, extra), doubtful),
+    sleep: (name, time, ...ignored) => scope.wait(nameOf("sleep", name), sleepOf(time, clock, ignored), doubtful),
     inbox: (name, options) => scope.wait(nameOf("inbox", name), inboxOf(options, clock), doubtful),
     call: (name, input, options) => scope.wait(nameOf("call", name), callOf(input, options), doubtful),
     defer: (name, input, options) => scope.wait(nameOf("defer", name), deferOf(input, options), doubtful),

@@ -46,31 +46,31 @@ const missingResult = ({ id }) => ({
  */
 export function withResultsInTheirTurns(messages) {
   /**
-   * The messages in groups. Here a "turn" is one reply with its tool results, or any other single message.
+   * The messages in groups. A group is one reply with its tool results, or any other single message.
    * @type {Json[][]}
    */
-  const turns = [];
+  const groups = [];
   /** @type {Map<string, Json[]>} */
-  const turnOfCall = new Map();
+  const groupOfCall = new Map();
   for (const message of messages) {
-    let turn = message.role === "tool" ? turnOfCall.get(message.toolCallId) : continuedBy(message, turns.at(-1));
-    if (!turn) {
-      turn = [];
-      turns.push(turn);
+    let group = message.role === "tool" ? groupOfCall.get(message.toolCallId) : continuedBy(message, groups.at(-1));
+    if (!group) {
+      group = [];
+      groups.push(group);
     }
-    turn.push(message);
-    for (const { id } of message.toolCalls ?? []) turnOfCall.set(id, turn);
+    group.push(message);
+    for (const { id } of message.toolCalls ?? []) groupOfCall.set(id, group);
   }
-  return turns.flat();
+  return groups.flat();
 }
 
 /**
- * Returns `turn` if a message continues the reply with which that turn begins. `chat` can split one reply into several
- * messages, with the ids `ID`, `ID-segment-1` and so on.
+ * Returns `group` if a message continues the reply with which that group begins. `chat` can split one reply into
+ * several messages, with the ids `ID`, `ID-segment-1` and so on.
  * @param {Json} message
- * @param {Json[] | undefined} turn
+ * @param {Json[] | undefined} group
  */
-function continuedBy({ id }, turn) {
-  const first = turn?.[0].id;
-  return first !== undefined && (id === first || id?.startsWith(`${first}-segment-`)) ? turn : undefined;
+function continuedBy({ id }, group) {
+  const first = group?.[0].id;
+  return first !== undefined && (id === first || id?.startsWith(`${first}-segment-`)) ? group : undefined;
 }

@@ -7,6 +7,8 @@ The reason of the stop is a RunlogError. Its code decides what the host still wr
 - `run_ended`, `run_deleted`: the cluster has ended the run. The host only reads how.
 - `cancelled`: the host closes what is open, and has the cluster end the run.
 - `released`: the host gives up its lease, because it shuts down or the run only waits.
+
+These final requests go through `last_requests.send`, which limits their time.
 """
 
 import asyncio
@@ -36,7 +38,7 @@ class Stop(NamedTuple):
 
 async def leave(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Stop:
     """Stops the run unless it has stopped already, and returns when this host has nothing more to tell the cluster."""
-    hosted.held_run.release()
+    hosted.held_run.release()  # only sets the reason `released`, if there is no reason yet
     reason = hosted.held_run.stopped.result()
     # Withdraw unfinished live text at once, because the cluster may end a cancelled run before the agent's cleanup.
     if reason.code == "cancelled" and hosted.execution:
@@ -45,7 +47,8 @@ async def leave(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Stop:
 
     if reason.code in ("fenced", "producer_fenced"):
         return Stop("fenced", reason)
-    # After too_large, a proxy rejects live events or a call. Another host would only repeat their step.
+    # `too_large` means that a proxy rejects what a step sends. Another host would repeat the step, and fail in the same
+    # way. A fatal error is one that ends the run even if the agent catches it.
     has_fatal_error = hosted.execution and reason is hosted.execution.fatal.error
     if reason.code == "too_large" or has_fatal_error:
         return await _give_back_or_fail(hosted, reason)
@@ -73,7 +76,7 @@ async def _give_back_or_fail(hosted: HostedRun, reason: RunlogError) -> Stop:
     with contextlib.suppress(RunlogError, asyncio.TimeoutError):
         if await hosted.host.leases.last_requests.send(_give_back(hosted, reason)):
             return Stop("released", reason)
-        await delay_end(hosted, "failed")
+        await delay_end(hosted, "failed")  # the end can start other work, which must not overlap with running steps
         await hosted.host.leases.last_requests.send(store_failure(hosted, reason))
     return Stop("failed", reason)
 
@@ -91,18 +94,21 @@ async def _give_back(hosted: HostedRun, reason: RunlogError) -> bool:
 
 
 async def _close_cancelled_run(hosted: HostedRun, execution: Execution, agent_task: asyncio.Task[Any]) -> None:
+    """Writes the last events of a cancelled run, and waits for its running code if other work follows its end."""
     execution.provisional_texts.withdraw()  # again, for the text of the agent's cleanup
     _cancel_open_calls(hosted, execution)
-    if not execution.journal.attempt_counts and not agent_task.done():  # an agent without steps is its only function
+    # `delay_end_after_cancel` waits for the functions of steps. An agent without steps counts as such a function.
+    if not execution.journal.attempt_counts and not agent_task.done():
         end_function = hosted.held_run.functions.begin()
         agent_task.add_done_callback(lambda _: end_function())
     await delay_end_after_cancel(hosted)
 
 
 def _cancel_open_calls(hosted: HostedRun, execution: Execution) -> None:
-    """Gives the begun tool calls of a cancelled run their results.
+    """Gives the result "cancelled" to each tool call that this host has begun, and that the cluster will not close.
 
-    After a cancel, the cluster closes only the calls of this run. An approved call belongs to an earlier one.
+    After a cancel, the cluster closes only the calls that this run has made. It leaves out those of earlier runs: a
+    call that this run has approved, or one from a failed run that this run retries.
     """
     has_result_by_call_id = execution.has_result_by_call_id
     begun_by_failed_runs = execution.journal.retried_calls  # in a retry: the calls of the runs before it
@@ -141,6 +147,7 @@ async def _give_up(hosted: HostedRun, reason: RunlogError) -> JsonObject:
         await hosted.execution.wait_requests.release(hosted.held_run.waits_for)
         return {}
     if reason.code == "released" and hosted.execution:
+        # `cutOff` says that a serverless invocation ran out of time. Too many of these in a row fail the run.
         record = {"released": True} | ({"cutOff": True} if hosted.held_run.is_cut_off else {})
         hosted.writer.add_after_stop(step_record(record))  # the next host does not count this one as a death
     await hosted.writer.drain()

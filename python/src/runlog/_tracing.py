@@ -1,4 +1,8 @@
-"""Connects the package with OpenTelemetry, if the program has imported it."""
+"""Connects the package with OpenTelemetry, if the program has imported it.
+
+The cluster exports the spans of runs and steps, and the host exports none. The host only links the program's spans
+with them: it sends the program's current span with requests, and makes the cluster's spans current in the agent.
+"""
 
 import re
 import sys
@@ -14,21 +18,26 @@ _TRACEPARENT = re.compile(r"00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0
 
 
 def traceparent_for(method: str, path: str) -> bytes | None:
-    """Returns the header with the current span, if a request belongs to it.
+    """Returns the `traceparent` header of the current span for a request, or None if the request gets none.
 
-    Claims and renewals serve many runs. Below the span of a step, each append would get a span.
+    Only requests about runs, threads and schedules get one. Claims and renewals do not, because they serve many runs.
     """
     trace = _trace_module()
     if not trace or not path.startswith(("/v1/runs", "/v1/threads", "/v1/schedules")):
         return None
     span = trace.get_current_span().get_span_context()
+    # Inside an agent, the current span is remote: it is the cluster's span of the run or of a step. Only the creation
+    # of a run gets such a parent. Otherwise each append would add a span to the trace.
     if not span.is_valid or (span.is_remote and (method, path) != ("POST", "/v1/runs")):
         return None
     return f"00-{span.trace_id:032x}-{span.span_id:016x}-{span.trace_flags & 1:02x}".encode()
 
 
 class Spans:
-    """Names the spans that the cluster will export for a run, so that the program's own spans get them as parents."""
+    """Makes the cluster's span of a run or a step current, so that the program's own spans become its children.
+
+    The host computes the ids of these spans as the cluster does: it builds a span's name, and hashes it (`span_id`).
+    """
 
     def __init__(self, run_id: str, epoch: int, metadata: JsonObject | None) -> None:
         self._run_id, self._epoch = run_id, epoch
@@ -44,6 +53,7 @@ class Spans:
         if not self._parent:
             return nullcontext()
         self._begun[step] += 1
+        # The span's name: the number of the attempt on this host, the lease's epoch, the step, and the run.
         return self._inside(f"{self._begun[step]}\0{self._epoch}\0{step}\0{self._run_id}")
 
     @contextmanager
@@ -54,7 +64,7 @@ class Spans:
             return
         trace_id = int(self._parent[1], 16)
         flags = trace.TraceFlags(int(self._parent[2], 16) & 1)  # only the flag `sampled`
-        span = trace.NonRecordingSpan(trace.SpanContext(trace_id, span_id(name), True, flags))
+        span = trace.NonRecordingSpan(trace.SpanContext(trace_id, span_id(name), is_remote=True, trace_flags=flags))
         with trace.use_span(span, record_exception=False, set_status_on_exception=False):
             yield
 

@@ -45,6 +45,7 @@ async def read_prompt(
         mark, known, cached_messages = marshal.loads(last_prompt)
     else:
         mark, known, cached_messages = secrets.token_hex(10), None, []
+    # Without `allFiles`, a node can leave out the kinds of files that only some APIs accept.
     prompt = await _read_from_new_node(
         nodes, path, query | {"attachmentMark": mark, "known": known, "allFiles": "true"}, retry_timeout
     )
@@ -64,6 +65,7 @@ async def _read_from_new_node(nodes: Nodes, path: str, query: Query, retry_timeo
         try:
             return await nodes.read(path, query, retry_timeout=retry_timeout)
         except RunlogError as error:
+            # With `model`, the node also reads step records, which needs more permissions. So try again without it.
             if error.code == "forbidden" and query.get("model"):
                 warn_once(MAY_NOT_READ_STEPS)
                 return await _read_from_new_node(nodes, path, query | {"model": None}, retry_timeout)

@@ -34,13 +34,16 @@ class HeldRun:
     slots: ConcurrencySlots | None = None
     """The concurrency slots of the `serve` that has claimed the run."""
     has_lasting_host = False
-    """Whether that `serve` goes on when it has no work."""
+    """Whether that `serve` keeps running when it has no work. A serverless host, for example, ends instead."""
     around_hook: Callable[[Any, bool], object] | None = None
     """Calls the client's option `around`. It takes an attempt or None, and whether the caller is a thread."""
     has_global_hooks = True
     """Whether the package finds the tasks and threads that the agent starts."""
     is_bound = False
-    """Whether the program has bound a model or a tool to the run, and has made no unbound call in the run since."""
+    """Whether all calls of models and durable tools have so far named this run, as with `bind_to_run`.
+
+    It is False until the first such binding, and again after a call that only inherits the run from its context.
+    """
     stay_time = 0.0
     """How many seconds the host may keep the run while it only waits for children."""
     is_read_only = False
@@ -63,10 +66,10 @@ class HeldRun:
         self.claim = run if claimed else None
         """What the response to the claim says about the run. It is None if the run was not claimed."""
         self.retry_timeout = math.inf if claimed else 30.0
-        """How long the host retries a request. An outage does not count for the lease, so `serve` outlasts it."""
+        """For how many seconds a request is retried. A claimed run retries for ever, to outlast a cluster's outage."""
         self.has_limit = bool(run.get("limit"))
         """Whether the run has a concurrency limit."""
-        self._lease = lease
+        self._lease = lease  # its duration, in seconds
         self._confirmed_at = requested_at
 
         # The work on the run in this process.
@@ -76,7 +79,7 @@ class HeldRun:
         self.context = Context()
         """The context in which the agent was called."""
         self.functions = RunningFunctions()
-        self.probe = CrashProbe()
+        self.probe = CrashProbe()  # hooks that do nothing, unless a crash test replaces them
         self.replaced: HeldRun | None = None
         """The same run with an older lease of this process. Its work must end first."""
 
@@ -93,7 +96,7 @@ class HeldRun:
 
     @property
     def is_lease_fresh(self) -> bool:
-        """Whether a response has confirmed the lease so recently that it cannot have expired."""
+        """Whether less than a third of the lease has passed since its last confirmation. It cannot have expired."""
         return time.monotonic() - self._confirmed_at < self._lease / 3
 
     def confirm_lease(self, sent_at: float) -> None:
@@ -103,8 +106,9 @@ class HeldRun:
     def extra_retry_time(self, sent_at: float) -> float:
         """Returns how much longer to retry an append that was first sent at a monotonic time.
 
-        As long as renewals keep the run, a retry is better than giving up, because another host would only repeat the
-        step. The limit is long enough to detect a firewall that blocks the append.
+        If renewals succeed while the append fails, a retry is better than giving up, because another host would only
+        repeat the step. So the extra time is that from the first attempt to the last confirmation of the lease. Its
+        limit is long enough to detect a firewall that blocks the append, which takes `BLOCKED_TIME`.
         """
         return min(max(self._confirmed_at - sent_at, 0.0), 2 * BLOCKED_TIME)
 
@@ -160,5 +164,9 @@ class HeldRun:
 
 
 def lease_number_of(epoch: int) -> int:
-    """Returns how many leases a run has had. A cluster that forgets ids adds a multiple of a billion to its epochs."""
+    """Returns how many leases a run has had.
+
+    The epoch grows by one with each lease. But the cluster can add a multiple of a billion, to tell the run from a
+    deleted one with the same id, or after a restore.
+    """
     return epoch % _EPOCHS_PER_CYCLE

@@ -76,6 +76,7 @@ def check_replay(run_id: str, steps: int, seconds: float) -> None:
 def check_pause(scope: str, begun: Collection[str]) -> None:
     """Warns if a node or a tool of a graph pauses for an interrupt after it has called a step."""
     inside = (name.removeprefix(f"{scope}/") for name in begun if name.startswith(f"{scope}/"))
+    # Leave out nested steps, runlog's own steps (their names begin with `%`), and tool calls.
     steps = (name for name in inside if "/" not in name and not name.startswith(("%", "tool:")))
     if step := next(steps, None):
         warn_once(
@@ -84,7 +85,10 @@ def check_pause(scope: str, begun: Collection[str]) -> None:
 
 
 def check_interrupts(notes: list[JsonObject], calls: Collection[str], messages: list[JsonObject]) -> None:
-    """Warns if an interrupt names a call that neither the run nor the conversation before it has."""
+    """Warns if an interrupt names a call that neither the run nor the conversation before it has.
+
+    `notes` has what the agent adds to the run's last event, such as interrupts. `calls` has the ids of the run's calls.
+    """
     for interrupt in (note["interrupt"] for note in notes if "interrupt" in note):
         call_id = interrupt.get("toolCallId")
         earlier = (call.get("id") for message in messages for call in message.get("toolCalls") or ())

@@ -28,6 +28,7 @@ def is_accident(error: BaseException) -> bool:
         return bool(error.__traceback__ and error.__traceback__.tb_next)
     if isinstance(error, SystemExit):
         return not _is_from_signal_handler(error)
+    # An exception group is an accident unless it contains a request to stop. Cancels inside it do not count.
     return all(isinstance(one, asyncio.CancelledError) or is_accident(one) for one in exceptions_in(error))
 
 
@@ -60,6 +61,7 @@ def keep(work: object) -> None:
 def _is_from_signal_handler(error: BaseException) -> bool:
     """Returns whether a signal handler has raised an exception. Such an exception surfaces in arbitrary code."""
     handlers = (signal.getsignal(number) for number in signal.valid_signals())
+    # A handler can be a `functools.partial`, which has its function in `func`.
     codes = {getattr(getattr(handler, "func", handler), "__code__", None) for handler in handlers}
     return any(frame.f_code in codes for frame, _ in traceback.walk_tb(error.__traceback__))
 

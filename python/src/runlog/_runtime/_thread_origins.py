@@ -43,7 +43,11 @@ def outside_runs() -> Context:
 
 @functools.cache
 def watch_threads() -> None:
-    """Makes `context_of_caller` work, and gives each step and each agent its own limit for `asyncio.to_thread`."""
+    """Patches threads and thread pools once, so that `context_of_caller` works in them.
+
+    It also gives each step and each agent its own pool for `asyncio.to_thread`. In the event loop's small default pool,
+    the hanging jobs of one run would block all other runs.
+    """
     start = threading.Thread.start
     submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
@@ -75,6 +79,7 @@ def _submit_to_own_pool(held_run: HeldRun, context: Context, work: Callable[[], 
     attempt = context.get(current_attempt)
     if attempt and attempt.returned:
         attempt = None
+    # `hooked_in_thread` runs the job inside the client's hook `around`, if there is one.
     hooked = functools.partial(hooked_in_thread, held_run, attempt, work, is_job=True)
     in_new_context = functools.partial(Context().run, _with_origin, context, hooked)  # no variable outlasts the job
     return submit_job(held_run, attempt, in_new_context, pool_size)

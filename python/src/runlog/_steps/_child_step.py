@@ -28,13 +28,14 @@ class ChildResult(NamedTuple):
 
 
 class ChildStep(WaitStepCall):
-    """One call or deferred child. Some fields of its request need a cluster of a certain level."""
+    """One call or deferred child. Some fields of its request need a minimum level (feature version) of the cluster."""
 
     def __init__(self, execution: Execution, escaped: str, fields: JsonObject) -> None:
         self._fields = json.loads(to_text(fields))  # a copy, because the caller may change the input later
         super().__init__(execution, escaped)
 
     async def _wait(self) -> JsonObject:
+        # The key comes from the run and the name with which this step first began, so a retry of the run keeps it.
         request = {"key": key_of(self.execution.origin_of(self.name)), **self._fields}
         await self._drop_unset_fields_for_old_cluster(request)
         if "defer" in request:
@@ -64,6 +65,7 @@ class ChildStep(WaitStepCall):
             await wait_requests.require(LEVEL_11_JOBS, "the metadata of a call")
         if "timeoutMs" in request:
             await wait_requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
+        # `_surroundings` has the steps around the caller, and says whether the host may release the run meanwhile.
         wait = Wait(self.name, self._surroundings, child_request=request)
         await self.execution.waits.wait(wait)
         return wait.child_state

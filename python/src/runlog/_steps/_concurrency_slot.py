@@ -37,6 +37,6 @@ class RunSlots:
             if self._held_run.has_limit:
                 await self._requests.take_limit_slot()
             if self._held_run.slots:
-                self._held_run.slots.request(self._held_run, first=True)
+                self._held_run.slots.request(self._held_run, first=True)  # ahead of the other runs that wait
                 await self._held_run.slots.granted(self._held_run)
             self.are_held.set()

@@ -3,6 +3,9 @@
 A scope is the agent, or the function of one step. A step's full name is the scope's prefix, its own escaped name, and
 a counter: `outer#1/inner#2` is the second call of `inner` inside `outer`. So a new host arrives at the same names.
 
+A scope's *replay order* lists its step calls and results as earlier hosts have seen them. A new host must repeat the
+calls, and gets the stored results in that order. Otherwise the run *diverges*: its code does not fit its records.
+
 A framework such as LangGraph does not run the agent again from its start, but only some parts, such as graph nodes.
 Each such part is a scope too. Its steps are matched with their records by name, without a replay order.
 """
@@ -39,7 +42,7 @@ class Framework:
     cut_off: Callable[[], bool] = lambda: True
     """Abandons the caller's part because the host shuts down (drains). It returns False if that part must finish."""
     encloses: Callable[[object], bool] = lambda _: True
-    """Returns whether a running part, as listed in `DrainGate.steps`, encloses the caller."""
+    """Takes a part that is running now, and returns whether the caller is inside that part."""
     can_release: Callable[[], bool] = lambda: False
     """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
 
@@ -61,12 +64,12 @@ class Scopes:
     def __init__(self, held_run: HeldRun, writer: RunWriter, journal: Journal, fatal: FatalState) -> None:
         self._held_run, self._writer, self._journal, self._fatal = held_run, writer, journal, fatal
         self.agent = self.new_order("")
-        """The order of the steps outside other steps."""
+        """The replay order of the agent's scope, which has the steps outside other steps."""
         self.agent_has_raised = False
         self._unordered_scopes: dict[str, StepsByName] = {}  # the scopes inside frameworks, by prefix
         self._uses: Counter[str] = Counter()  # how often each name was used outside steps
         self._inboxes = weakref.WeakKeyDictionary[StepsByName, Inboxes]()
-        self._branches: dict[str, object] = {}  # the state of the warning in `check_name`
+        self._branches: dict[str, object] = {}  # for `check_name`: the `as_completed` task that first used a name
 
     def attempt(self) -> Attempt | None:
         """Returns the attempt of the step in whose function the caller runs, or None outside steps."""
@@ -110,10 +113,11 @@ class Scopes:
     def is_recorded(self, escaped: str) -> bool:
         """Returns whether an earlier host has called the next step with a name in the caller's scope."""
         numbered = f"{self._prefix()}{escaped}#{self.count_of(escaped) + 1}"
+        # An optional step is from a failed run that this run retries. The agent may call it, but need not.
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
     def order(self) -> StepsByName:
-        """Returns the order of the caller's scope."""
+        """Returns the object that gives the steps of the caller's scope their stored results."""
         if order := self._replay_order():
             return order
         # Inside a framework, steps are matched with their records only by name.
@@ -141,12 +145,14 @@ class Scopes:
     def new_order(self, prefix: str) -> ReplayOrder:
         """Returns the order for a scope that this host enters."""
         records = self._journal.records_by_scope.get(prefix, ())
+        # `Replies` says which of the recorded model calls this host need not repeat.
         return ReplayOrder(entries_of(records), Replies(prefix, records), self._fatal, self._warn_of_order)
 
     def leave_to_framework(self, name: str) -> None:
         """Removes a step from the agent's replay order if a framework calls it.
 
-        The step can be in that order if a host has died before it stored the first record of a graph.
+        Scenario: a graph's node calls a step, and the host dies before it has stored the graph's first record. To the
+        next host, that step looks like one of the agent, so it is in the agent's order.
         """
         if current_framework.get() is not _NO_FRAMEWORK:
             self.agent.forget(name)

@@ -25,7 +25,7 @@ from ._value_comparison import check_same_value, field_names_by_alias, fields_of
 
 
 def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *, must_fit: bool) -> None:
-    """Raises TypeError if the JSON of a value becomes another value.
+    """Raises TypeError if `data`, the JSON of `value`, becomes another value. `location` names the value in errors.
 
     If the JSON does not fit the annotation, `must_fit` raises that error. Without it, each field is checked alone.
     """
@@ -68,6 +68,7 @@ def _fields_by_json_key(value: Any) -> Iterator[tuple[Any, Any]]:
 
 
 def _read_field(data: Any, cls: type, name: str) -> Any:
+    """Rebuilds one field of `cls` from its JSON, without the other fields."""
     if not is_model(cls):
         return from_json(data, field_annotations(cls)[name], name)
     adapter = sys.modules["pydantic"].TypeAdapter(model_fields_of(cls)[name].rebuild_annotation())

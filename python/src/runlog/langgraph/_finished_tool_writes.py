@@ -1,8 +1,9 @@
 """Keeps the writes of finished tools if a new turn begins before their superstep of the graph has ended.
 
-A superstep is one round of parallel nodes. If it does not end, for example because a user sends a message instead of an
-approval, LangGraph drops all its writes. But the model still gets the results of the finished tools. A result could say
-that a file was written while the state lacks that file. So this module stores those writes again.
+A *write* is a node's update of one *channel*, which is a key of the graph's state. A *superstep* is one round of
+parallel nodes. If it does not end, for example because a user sends a message instead of an approval, LangGraph drops
+all its writes. But the model still gets the results of the finished tools. A result could say that a file was written
+while the state lacks that file. So this module stores those writes again.
 """
 
 import copy
@@ -35,7 +36,8 @@ async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Colle
             for value in values:
                 numbered_writes.append([len(numbered_writes), name, saver.dump(value)])
     if numbered_writes:  # LangGraph applies the writes of NO_TASK before it continues
-        await saver.store.commit([["writes", thread_id, "", saved.checkpoint["id"], NO_TASK, numbered_writes]])
+        outer_namespace, checkpoint_id = "", saved.checkpoint["id"]
+        await saver.store.commit([["writes", thread_id, outer_namespace, checkpoint_id, NO_TASK, numbered_writes]])
 
 
 def _written_by(call_ids: Collection[str], saver: Saver, saved: CheckpointTuple) -> dict[str, list[Any]]:

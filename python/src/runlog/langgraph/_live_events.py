@@ -4,9 +4,11 @@ A model's text streams to readers at once. But only when its node ends is it kno
 message. Until then, the text can be withdrawn. Tool calls, results and corrections (edits of published messages) are
 not streamed: the checkpointer stores them with the node's writes.
 
-The *chat* is the `messages` of the outermost graph. A *worker* is a subgraph whose messages are not part of the chat.
-A *hidden* message is one that readers do not get, such as the reply of a model call with the tag `nostream`. A
-*namespace* is LangGraph's path of a node, `outer:TASK_ID|inner:TASK_ID`. Before the last `|` is that of its graph.
+Terms:
+- The *chat* is the `messages` of the outermost graph.
+- A *subagent* is a subgraph whose messages readers see apart from the chat, such as an agent inside a tool.
+- A *hidden* message is one that readers do not get, such as the reply of a model call with the tag `nostream`.
+- A *namespace* is LangGraph's path of a node, `outer:TASK_ID|inner:TASK_ID`. Before the last `|` is that of its graph.
 """
 
 import threading
@@ -81,9 +83,10 @@ class LiveEvents(BaseCallbackHandler):
             self._hidden_calls[run_id] = graph_of(namespace)
             return
         subagent = self._subgraphs.subagent_at(graph_of(namespace))
-        # In a chat, the text of a subagent or of a model inside a tool is not the reply to the user.
-        is_work = self._subgraphs.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
-        self._replies.begin(run_id, namespace, subagent, may_stay=not is_work)
+        # If the run stops in the middle of a node, the partial reply to the user may stay in the transcript. In a chat,
+        # the text of a subagent or of a model inside a tool is not that reply.
+        is_internal = self._subgraphs.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
+        self._replies.begin(run_id, namespace, subagent, may_stay=not is_internal)
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         if reply := self._replies.get(run_id):
@@ -160,7 +163,7 @@ class LiveEvents(BaseCallbackHandler):
     def record_writes(self, namespace: str, writes: Sequence[tuple[str, Any]]) -> None:
         """Records writes that readers have got already."""
         with self._lock:
-            self._tracker.write(namespace, writes, {}, set())
+            self._tracker.write(namespace, writes, read={}, reply_ids=set())
 
     def knows(self, message: Any) -> bool:
         """Reports whether a message was published, or was in the state before."""
@@ -176,7 +179,7 @@ class LiveEvents(BaseCallbackHandler):
         self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> ReaderUpdate:
         """Returns the events and corrections for the writes of a node. `namespace` is that of its graph."""
-        read = self._node_inputs.pop(task_id, {})
+        node_input = self._node_inputs.pop(task_id, {})
         if any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
             self.withdraw(task_id)  # the node has failed or paused, and may run again
             return ReaderUpdate()
@@ -191,7 +194,8 @@ class LiveEvents(BaseCallbackHandler):
         with self._lock:
             replies = self._replies.take(task_id)
             reply_ids = {reply.graph_id for reply in replies}
-            return self._reader_update(namespace, self._tracker.write(namespace, writes, read, reply_ids), replies)
+            changes = self._tracker.write(namespace, writes, node_input, reply_ids)
+            return self._reader_update(namespace, changes, replies)
 
     def of_cached(self, namespace: str, values: dict[str, Any]) -> ReaderUpdate:
         """Returns the events and corrections for a checkpoint. LangGraph stores no writes for a cached node."""
@@ -199,18 +203,23 @@ class LiveEvents(BaseCallbackHandler):
             return self._reader_update(namespace, self._tracker.unwritten(namespace, values), [])
 
     def of_earlier_call(self, call_id: str, edit: JsonObject | None, *, has_interrupted: bool) -> list[Correction]:
-        """Returns a correction if an earlier run has left other arguments for a call than its tool gets now."""
+        """Returns a correction if the transcript has other arguments for an earlier run's call than its tool gets now.
+
+        For example, a person approves a call, and changes its amount. `edit` then has the new `name` and `args`.
+        `has_interrupted` says that the call has paused for an interrupt before.
+        """
         with self._lock:
+            # In this correction, both `before` and `after` have only the one call, as its tool gets it now.
             correction = self._tracker.current_call(call_id, edit)
-        text, old = _newest_call(self._execution.branch["messages"], call_id)
-        if not correction or not old:
+        text, published = _newest_call(self._execution.branch["messages"], call_id)
+        if not correction or not published:
             return []
         if has_interrupted:
             # The tool may interrupt again. Messages are found by their text, so use the transcript's current text.
             visible = correction.before._replace(text=text)
             correction = correction._replace(before=visible, after=visible)
         [call] = correction.before.calls
-        return [] if (call.name, call.arguments) == (old["name"], old["arguments"]) else [correction]
+        return [] if (call.name, call.arguments) == (published["name"], published["arguments"]) else [correction]
 
     def is_call_hidden(self, namespace: str, call_id: str) -> bool:
         """Reports whether a call is part of a hidden reply. `namespace` is that of its graph."""

@@ -32,7 +32,9 @@ class Correction(NamedTuple):
     started_calls: frozenset[str] = frozenset()
     """The calls that a failed run has begun. They keep the arguments that their tools got."""
     is_of_subagent: bool = False
-    """Whether to search only the subagent messages of this run. One of an earlier run would need a snapshot."""
+    """Whether a subagent has written the message. It is then looked for only among the subagent messages of this run,
+    because a correction in an earlier run would need a snapshot.
+    """
 
 
 def correction_events(corrections: Sequence[Correction], transcript: list[JsonObject], run_id: str) -> list[JsonObject]:
@@ -142,8 +144,8 @@ class _Edit:
         if not message.get("toolCalls"):
             message.pop("toolCalls", None)
 
-    def _set_call(self, message: JsonObject, found: JsonObject, id: str, call: Call | None) -> None:
-        """Changes the call `found` of a message. Without `call`, it removes that call and its results."""
+    def _set_call(self, message: JsonObject, found: JsonObject, graph_id: str, call: Call | None) -> None:
+        """Changes `found`, a tool call in the transcript, to `call`. For None, it removes the call and its results."""
         function = call and {"name": call.name, "arguments": call.arguments}
         if function == found["function"]:
             return
@@ -153,7 +155,7 @@ class _Edit:
         elif call:
             self._events += call.events(message["id"])
         else:  # to withdraw a call, start it again, and end it with the mark
-            start, _, end = call_events(message["id"], id, found["function"]["name"], "", None)
+            start, _, end = call_events(message["id"], graph_id, found["function"]["name"], "", None)
             self._events += [start, {**end, "metadata": WITHDRAWN}]
 
         # Make the same change in the transcript, in case a snapshot is needed.
@@ -170,18 +172,18 @@ class _Edit:
             return
         had_text = bool(message.get("content"))
         message["content"] = text
-        is_of_this_run = message["id"].startswith(f"{self._run_id}-")
+        is_of_this_run = message["id"].startswith(f"{self._run_id}-")  # a reply's id begins with that of its run
         # A withdrawn message without tool calls vanishes, so its new text would appear at the end of the transcript.
         keeps_position = not text or message.get("toolCalls") or message is self._transcript[-1]
         if not is_of_this_run or not keeps_position or len(text) > _MAX_DELTA_CHARACTERS:
             self._needs_snapshot = True
             return
-        id = {"messageId": message["id"]}
+        id_field = {"messageId": message["id"]}
         if had_text:
             self._events += withdrawal_events(message["id"])
         if text:
-            content = {"type": "TEXT_MESSAGE_CONTENT", **id, "delta": text}
-            self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]
+            content = {"type": "TEXT_MESSAGE_CONTENT", **id_field, "delta": text}
+            self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id_field}]
 
     def _remove(self, message: JsonObject) -> bool:
         """Removes a message, and returns whether the transcript still had it."""

@@ -5,9 +5,8 @@ continues where the failed run has stopped. With other decisions, the state is r
 operation `take_back`). What tools have done since then cannot be undone. The state keeps these tool calls as *effects*
 until the graph has their results. Here, a *failed* run is also one that was cancelled or lost.
 
-A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled interrupt, `"reject"`, `{"type":
-"reject"}`, or an `approved` that is `false`, `null`, `0` or `""`. For a tool that is not in `no_repeat`, `false`,
-`"no"` and `{"approved": "false"}` count, too.
+After a rollback, a tool that has called `interrupt()` runs again if the old decision was a clear denial, because it has
+then done nothing. `forbids_effect` in `_resume_values.py` says which decisions count as such.
 """
 
 from collections.abc import Iterator
@@ -31,7 +30,8 @@ class ReopenedInterrupts:
     """Compares the decisions of this run with those of the failed runs before it.
 
     `_failed` has the decisions of these failed runs, by run id. `_decisions` has the same, and also those of this run.
-    The history is split at the index `_first_after_interrupt`. The changes before it give `_state_at_interrupt`.
+    The store's history is a list of *changes*, one for each step record of the graph. It is split at the index
+    `_first_after_interrupt`. The changes before that give `_state_at_interrupt`.
     """
 
     def __init__(self, saver: Saver, failed: dict[str, Decisions]) -> None:
@@ -86,10 +86,14 @@ class ReopenedInterrupts:
         return calls
 
     def is_overtaken(self, interrupt_id: str) -> bool:
-        """Returns whether the graph has had another turn, without a decision, since it raised an interrupt."""
+        """Returns whether the chat has gone on without a decision on an interrupt.
+
+        For example, `r1` raises the interrupt, `r2` replies to a new user message, and only this run has the decision.
+        """
         is_about_call = interrupt_id in self._store.tool_call_interrupts
         if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
             return True  # the interrupted run can have invoked the graph again
+        # Otherwise, check whether another run lies between the one that raised it and the first one with decisions.
         return self._store.state.raised_in[interrupt_id] not in (self._last_run_before_decisions(), *self.run_ids)
 
     def _last_run_before_decisions(self) -> str:
@@ -107,7 +111,8 @@ class ReopenedInterrupts:
         store = self._store
         start = self._first_after_interrupt
         interrupt_change = store.history.changes[start - 1]
-        later_history = store.history.changes  # the history that has replaced the one under examination
+        # Go back through the rollbacks, the newest first. Each has replaced `history` with `later_history`.
+        later_history = store.history.changes
         for run_id, history in reversed([*store.history.before_rollback.items()]):
             if any("begin" in change.record for change in later_history[start:]):
                 break  # a tool has begun since the rollback, and the restored state would not know of it
@@ -122,13 +127,14 @@ class ReopenedInterrupts:
         """Takes the state back to the interrupt if the decisions have changed. Otherwise the graph continues."""
         store = self._store
         # Only the first host that invokes the graph adds the effects that the state lacks.
-        is_new = not store.state.invocations.get(self._execution.held_run.run_id)
-        unrecorded = dict(self._effects_outside_state()) if is_new else {}
+        is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
+        unrecorded = dict(self._effects_outside_state()) if is_first_invocation else {}
         if self._decisions_differ():
             await self._take_back(unrecorded)
             return ReopenedInterrupts(self._saver, {})
         if unrecorded:
             await store.commit([["effects", unrecorded | store.state.effects]])
+        # A failed run in another branch has left messages in the state that readers of this branch have not got.
         if not set(self._execution.branch["runIds"]).issuperset(self._failed):
             await publish_sibling_messages(
                 self._saver, live_events, self._state_at_interrupt, self._first_after_interrupt

@@ -49,7 +49,7 @@ class StateStore:
 
         # The runs that have written those records.
         self.lineage: StateLineage | None = None
-        """None until `load` has finished."""
+        """Finds a run's *chain*: the runs on whose states it builds, with their records. `load` sets it."""
         self.run_ids: list[str] = []
         """The runs whose records were loaded, the oldest first."""
         self.own_runs = {execution.held_run.run_id}
@@ -181,6 +181,7 @@ class StateStore:
                 await asyncio.sleep(0)
             if self._open_batch is commit:
                 self._open_batch = None
+            # `split` also keeps the bytes of the operations' values in `format`, until appends have stored them.
             operations = self.format.split(commit.operations)
             while not self.format.fits():
                 # The values are too large for one record. Store a part of their bytes first, without operations.

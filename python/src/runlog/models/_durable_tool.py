@@ -58,10 +58,13 @@ def durable_tool(
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
 
-    Pass the id of the call, as in `charge(5, tool_call_id=call.id)`, unless your library does. Only type checkers need
-    that parameter in the function. Without an id, the arguments must identify the call. If they do not, the tool is a
-    step of its own, and its calls get the results that the next request to a model has for them. If parallel replies
-    have equal calls, the later reply waits up to 3 s for the tool of the earlier one to begin.
+    runlog must find the model's call that the function serves. So pass the id of the call, as in
+    `charge(5, tool_call_id=call.id)`, unless your library does. The function need not declare that parameter, except
+    for type checkers.
+
+    Without an id, the call is found by its arguments. If parallel replies have equal calls, the later reply waits up to
+    3 s for the tool of the earlier one to begin. If no call is found, the tool runs as a step of its own. The
+    conversation then gets the call's result from the next request to a model.
 
     After `run.interrupt`, the run with the decision calls the tool for the earlier run's call. Changed arguments need
     the id. The tool raises `not_approved` if that call has an interrupt that this run has not approved. A denial is
@@ -72,7 +75,9 @@ def durable_tool(
     function that is not async must be called in a thread.
     """
     flag_of(repeat, "repeat")
-    options = StepOptions(repeat, None, Backoff.of(retry), timeout_of(timeout), keeps_types=True, is_exact=True)
+    options = StepOptions(
+        repeat=repeat, backoff=Backoff.of(retry), timeout=timeout_of(timeout), keeps_types=True, is_exact=True
+    )
     return functools.partial(_decorated, name=name, options=options) if fn is None else _decorated(fn, name, options)
 
 
@@ -99,9 +104,10 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         run = run_of_caller()
         if not run:
             return await tool.call(arguments, named)
-        caller = asyncio.get_running_loop()  # the tool's connections can belong to it
+        # The function runs in the caller's event loop, because its connections can belong to that loop.
+        caller_loop = asyncio.get_running_loop()
         invocation = tool.invocation_with(arguments, named)
-        work = tool.perform(run._execution, invocation, lambda _: in_loop(caller, tool.call(arguments, named)))
+        work = tool.perform(run._execution, invocation, lambda _: in_loop(caller_loop, tool.call(arguments, named)))
         # Steps run in the host's event loop, which can belong to another thread than the caller's.
         return await run._on_host(work)
 
@@ -111,7 +117,8 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         if not run:
             return tool.call(arguments, named)
         invocation = tool.invocation_with(arguments, named)
-        work = tool.perform(run._execution, invocation, functools.partial(call, lambda _: tool.call(arguments, named)))
+        in_thread = functools.partial(call, lambda _: tool.call(arguments, named))  # `call` runs it in a worker thread
+        work = tool.perform(run._execution, invocation, in_thread)
         return wait_for(run, work, f"The synchronous tool {name}", "Make it async")
 
     return asynchronous if inspect.iscoroutinefunction(fn) else blocking

@@ -91,6 +91,7 @@ def cited_source(citation: JsonObject) -> ReplyExtra:
     document = {
         "type": "source-document",
         "sourceId": source_id,
+        # Anthropic cites a PDF by its pages.
         "mediaType": "application/pdf" if citation.get("type") == "page_location" else "text/plain",
         "title": title or source_id,
         "filename": _first_text(citation, "filename"),

@@ -47,8 +47,9 @@ async def invoke(
     `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. They can belong
     to inner agents and MCP servers. With `start_with_last_agent`, the agent that the last handoff of the conversation
     has led to replies first. With `steer`, each model call also gets the user's messages from the inbox. With
-    `allow_untrusted_instructions`, the model also gets the system and developer messages of tickets that may not write.
-    After `tool_timeout`, a call of a tool fails, and the model gets that as its result. `options` go to `Runner.run`.
+    `allow_untrusted_instructions`, the model also gets system and developer messages that were sent with a ticket (a
+    frontend's short-lived credential) without the permission `write`. After `tool_timeout`, a call of a tool fails, and
+    the model gets that as its result. `options` go to `Runner.run`.
 
     With `start_with_last_context`, `context` first gets what tools have changed in the earlier runs of the branch, also
     in stopped and failed ones. All its other fields keep their values, and are not stored.
@@ -71,30 +72,34 @@ async def invoke(
     stores_instructions = flag_of(store_instructions, "store_instructions")
     if flag_of(start_with_last_context, "start_with_last_context") and context is None:
         raise ValueError("start_with_last_context needs a context, such as context={}")
+    # `Caller` carries these options to the tools, handoffs and guardrails of the agent.
     caller = Caller(execution, await checked_names(no_repeat, agent, context), timeout, stores_instructions)
     check_run(agent, config, options, caller.no_repeat)
 
     runner = TopLevelRunner(caller, config, agent)
-    # `load` applies the context changes of earlier runs.
+    # `load` applies the context changes of earlier runs. It returns False if this run has begun without them.
     context_lasts = start_with_last_context and await execution.singleton(LastingContexts).load(context)
-    start = AgentInput(run, agent, config, allow_untrusted=allow_untrusted_instructions)
-    await start.prepare(options, with_last_agent=start_with_last_agent)
+    agent_input = AgentInput(run, agent, config, allow_untrusted=allow_untrusted_instructions)
+    await agent_input.prepare(options, with_last_agent=start_with_last_agent)
     steering = SteeringMessages(runner.invocation, run.messages, steer=steer)
-    steering.guardrails = runner.input_guardrails_of(start.first_agent)
+    steering.guardrails = runner.input_guardrails_of(agent_input.first_agent)
 
     approvals = Approvals(execution, agent, context, steering)
+    # An earlier run may have paused for approvals, and stored the SDK's RunState. The chat can have gone on since then.
     if state := await approvals.resume(context_lasts=context_lasts):
-        later_messages = start.messages_after(approvals.call_id)
+        later_messages = agent_input.messages_after(approvals.call_id)
         if approvals.is_state_outdated(later_messages):
-            await start.use_history(later_messages, instead_of=state)
+            # The model has replied since the pause, which the state does not know. So start from the conversation.
+            await agent_input.use_history(later_messages, instead_of=state)
             steering.inserted = []
         else:
+            # Continue the state. Steering inserts the later messages into the next model call.
             runner.adopt(state, approvals.open_calls, approvals.denied)
-            start.input = state
-            steering.continue_with(later_messages, start.messages)
+            agent_input.input = state
+            steering.continue_with(later_messages, agent_input.messages)
             options.pop("context", None)  # the state has it, together with the decisions
 
-    result = await runner.run(start.first_agent, start.input, options, steering)
+    result = await runner.run(agent_input.first_agent, agent_input.input, options, steering)
     await approvals.require_approved_calls()
     if result.interruptions:
         await approvals.raise_interrupts(result, interrupt_metadata)

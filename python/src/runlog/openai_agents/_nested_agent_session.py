@@ -47,6 +47,7 @@ class DurableSession:
                     return None
                 return to_jsonable_python(await await_if_needed(method(*arguments, **options)))
 
+            # If a crash cuts `pop_item` off, it must not run again, because it could remove a second item.
             return await self._invocation.step(f"session:{name}", work, repeat=name != "pop_item")
 
         return call

@@ -173,9 +173,9 @@ def replace_open_calls(state: RunState[Any], tool: Callable[[Any], Any], handoff
         return []
     for function in response.functions:
         function.function_tool = tool(function.function_tool)
-    for run in response.handoffs:
-        run.handoff = handoff(run.handoff)
-    return [run.tool_call for run in response.handoffs]
+    for call in response.handoffs:
+        call.handoff = handoff(call.handoff)
+    return [call.tool_call for call in response.handoffs]
 
 
 def inner_results(state: RunState[Any]) -> dict[str, Any]:
@@ -197,7 +197,7 @@ def set_usage(state: RunState[Any], usage: Usage) -> None:
 
 
 chunk_reader: ContextVar[Callable[[Any], None] | None] = ContextVar("runlog_chunk_reader", default=None)
-"""Gets the chunks of a stream of Chat Completions, after None for its start.
+"""A function that watches the streams of Chat Completions. It gets None when a stream starts, and then each chunk.
 
 The SDK makes `response.completed` of any end of such a stream. Only the chunks show whether the reply is whole.
 """
