@@ -184,7 +184,7 @@ export class ReplyRecorder {
   #addCall(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
-    // The SDK also counts a call of an unknown tool as dynamic.
+    // A "dynamic" tool is one whose types the SDK does not know in advance. It counts an unknown tool as dynamic, too.
     const isUnknownTool = !providerExecuted && !this.#tools?.[toolName];
     const dynamic = part.dynamic || type === "dynamic" || isUnknownTool || undefined;
     const toolCallId = this.#unusedId(part.toolCallId || "call");
@@ -194,6 +194,7 @@ export class ReplyRecorder {
       metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
     };
     this.#calls.set(toolCallId, location);
+    // A blank input is passed as "", which `callEvents` stores as `{}`.
     this.#attempt.emit(...callEvents({ ...location, toolCallId, toolCallName: toolName, args: input.trim() && input }));
     return { ...part, toolCallId };
   }
@@ -264,7 +265,7 @@ function isCutOff({ finishReason, usage }, provider) {
 }
 
 /**
- * Returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
+ * Returns the data of a file as a URL. Before version 4 of the SDK's model interface, the bytes are directly in `data`.
  * @param {any} file
  */
 function urlOf({ mediaType, data }) {

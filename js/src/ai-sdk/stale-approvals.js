@@ -27,8 +27,8 @@ export function checkShownCalls(replyMessage, logged, { interrupts }) {
 }
 
 /**
- * Checks a request that has started no run. It throws if the request approves calls, unless another client has given
- * the same approvals.
+ * Checks a request whose decisions have started no run. That is fine if its calls were approved already, for example in
+ * another tab. It throws if the interrupt of an approved call has expired, was denied, or has no decision.
  * @param {Client} log
  * @param {string} chatId
  * @param {{ parts: any[] }} replyMessage of the frontend
@@ -49,7 +49,8 @@ const approvedCalls = ({ parts }) =>
   parts.filter(({ state, approval }) => state === "approval-responded" && approval?.approved === true);
 
 /**
- * Compares the tools and inputs of two parts. A frontend has the input from before or after the tool's schema.
+ * Reports whether two parts have the same tool and input. A tool's schema can transform the model's arguments. `input`
+ * then has them after that change, and `inputSchemaInput` before it. A frontend can show either, so either may match.
  * @param {any} call of the log
  * @param {any} shown
  */

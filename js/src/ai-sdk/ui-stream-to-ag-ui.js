@@ -96,7 +96,7 @@ class Translation {
         this.ended = true;
         return yield { type: "RUN_ERROR", message: chunk.errorText };
     }
-    // AG-UI has no event for any other chunk.
+    // AG-UI has no event for any other chunk, so it becomes a CUSTOM event. A `transient` chunk is not stored.
     outcome.mergeMetadata(chunk);
     if (!chunk.transient) yield parts.custom(chunk);
   }
@@ -115,11 +115,11 @@ class Translation {
    * Yields the TOOL_CALL_RESULT of a tool call, unless the call has a result already.
    * @param {any} chunk
    * @param {unknown} output
-   * @param {Record<string, unknown>} [outcome]
+   * @param {Record<string, unknown>} [resultMetadata] such as `{ failed: true }`
    */
-  *#result({ toolCallId, providerMetadata }, output, outcome) {
+  *#result({ toolCallId, providerMetadata }, output, resultMetadata) {
     if (!this.#parts.recordResult(toolCallId)) return; // the SDK may report an error twice
     const { metadata: _, ...event } = resultEvent(toolCallId, output);
-    yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, outcome) };
+    yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, resultMetadata) };
   }
 }

@@ -59,6 +59,7 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   // Build the request. `tenant.sent` adds the tenant's prefix to the ids, and `tenant.received` removes it.
   const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
+  // Usually the cluster chooses the id. `newRun` returns one only if the client must add the tenant's prefix itself.
   fields.runId ??= await tenant.newRun(options.threadId, key, signal);
   // Cache the attachments, so that this client need not download them when it reads the thread.
   if (attachments.length > 0) {
@@ -71,7 +72,7 @@ export async function ask(log, input, { key: given, signal, ...options }) {
       headers: { "Idempotency-Key": key },
       json: { input, ...fields },
       signal,
-      sendsClock: waitOptions.startAt !== undefined,
+      sendsClock: waitOptions.startAt !== undefined, // so that the node can convert `startAt` to its own clock
       repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
     })
     .catch((error) => Promise.reject(hasCode(error, "too_large") ? withLargestAttachment(error, attachments) : error));
@@ -141,6 +142,7 @@ function timeOf(startAt) {
   const ms = startAt instanceof Date ? timeOfDate(startAt) : startAt;
   if (!Number.isFinite(ms) || ms < 0)
     throw optionError("startAt", "a Date, or a number of milliseconds since 1970", startAt);
+  // 0 and 1 are allowed. They are long past, so the run can start at once.
   if (ms > 1 && ms < earliestStartMs)
     throw optionError("startAt", "a time in milliseconds such as Date.now() + delay", startAt);
   return Math.ceil(ms);

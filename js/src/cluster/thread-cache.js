@@ -102,9 +102,9 @@ export class ThreadCache {
   async withAttachments(value, init = {}) {
     /** @type {Set<string>} */
     const missing = new Set();
-    const attachmentOf = (/** @type {string} */ name) => {
-      const attachment = this.attachments.get(name);
-      if (attachment === undefined) missing.add(name);
+    const attachmentOf = (/** @type {string} */ digest) => {
+      const attachment = this.attachments.get(digest);
+      if (attachment === undefined) missing.add(digest);
       return attachment ?? "";
     };
     // `replace` would copy each attachment, but concatenated strings share their characters. After `split`, the pieces
@@ -119,12 +119,12 @@ export class ThreadCache {
   }
 
   /**
-   * @param {string} name the digest
+   * @param {string} digest
    * @param {string} attachment
    */
-  addAttachment(name, attachment) {
-    if (this.attachments.has(name)) return;
-    this.attachments.set(name, attachment);
+  addAttachment(digest, attachment) {
+    if (this.attachments.has(digest)) return;
+    this.attachments.set(digest, attachment);
     this.#grow(attachment.length);
   }
 
@@ -136,39 +136,41 @@ export class ThreadCache {
 
   /**
    * Loads attachments, and reports whether the thread has all of them.
-   * @param {string[]} names
+   * @param {string[]} digests
    * @param {Init} init
    */
-  async #load(names, { signal, patienceMs }) {
+  async #load(digests, { signal, patienceMs }) {
     for (;;) {
-      names = names.filter((name) => !this.attachments.has(name));
-      if (names.length === 0) return true;
+      digests = digests.filter((digest) => !this.attachments.has(digest));
+      if (digests.length === 0) return true;
       // If another reader is loading the first attachment, wait for it, and then check again what is missing.
-      const otherRequest = this.#loading.get(names[0]);
+      const otherRequest = this.#loading.get(digests[0]);
       if (otherRequest) {
         const wait = settlesWithin(otherRequest, maxSharedLoadMs);
         const hasSettled = await (signal ? unlessAborted(wait, signal) : wait);
         if (hasSettled) continue;
       }
       // If the other request hangs, this one also loads what other requests are loading.
-      const wanted = names.filter((name) => otherRequest || !this.#loading.has(name)).slice(0, maxDigestsPerRequest);
+      const wanted = digests
+        .filter((digest) => otherRequest || !this.#loading.has(digest))
+        .slice(0, maxDigestsPerRequest);
       const loading = this.#request(wanted, { signal, patienceMs }).finally(() =>
-        wanted.forEach((name) => this.#loading.delete(name)),
+        wanted.forEach((digest) => this.#loading.delete(digest)),
       );
-      for (const name of wanted) this.#loading.set(name, loading);
+      for (const digest of wanted) this.#loading.set(digest, loading);
       await loading;
       // A large response has only some of the attachments. So only a response with none is a failure.
-      if (!wanted.some((name) => this.attachments.has(name))) return false;
+      if (!wanted.some((digest) => this.attachments.has(digest))) return false;
     }
   }
 
   /**
-   * @param {string[]} names
+   * @param {string[]} digests
    * @param {Init} init
    */
-  async #request(names, init) {
-    const path = threadPath(this.#threadId, `/attachments?consistency=linearizable&digests=${names.join()}`);
+  async #request(digests, init) {
+    const path = threadPath(this.#threadId, `/attachments?consistency=linearizable&digests=${digests.join()}`);
     const { attachments = {} } = await this.#nodes.json(path, init).catch(fallback({}, "not_found")); // an older node
-    for (const name of names) if (attachments[name]) this.addAttachment(name, attachments[name]);
+    for (const digest of digests) if (attachments[digest]) this.addAttachment(digest, attachments[digest]);
   }
 }

@@ -14,6 +14,7 @@ import { maxNames } from "./attachment-names.js";
 export function matcherOf(calls, files) {
   const lists = calls.map(({ names = [] }) => names);
   const named = new Set(lists.flat());
+  // The prompts of a run repeat the conversation, so the longest list of names is the most complete one.
   const longest = lists.reduce((best, list) => (list.length > best.length ? list : best), []);
   const namesWithoutFile = longest.filter((name) => !files.some((file) => file.name === name));
   /**
@@ -24,10 +25,11 @@ export function matcherOf(calls, files) {
   for (const file of files.toReversed()) sentNames.set(file, named.has(file.name) ? file.name : namesWithoutFile.pop());
 
   return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) => {
-    // The record is from an earlier version, or from a call before the first attachment came from the inbox.
+    // The record has no list of names. A failed call then counts for every file. A call with a reply counts only if no
+    // record names an attachment, as in earlier versions. Otherwise it was made before the first attachment arrived.
     if (!names) return !isAnswered || named.size === 0;
     const sentName = sentNames.get(file);
-    // A full list may have had no room for the file.
+    // No record names the file. But a list has only the last `maxNames` attachments, so a full one may lack it.
     return sentName ? names.includes(sentName) : names.length >= maxNames;
   };
 }

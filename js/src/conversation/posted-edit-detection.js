@@ -7,6 +7,9 @@
 //   - `newest`: the thread's current branch.
 //   - `shown`: the branch of the last run that this frontend has received.
 //   - `followed`: the branch that contains the last of the list's earlier messages.
+//
+// The rule `removesTurns` says what a frontend means if the log has further turns after the list's earlier messages.
+// They are removed "never", "always", or "ifShown": only if this frontend has received them.
 import { isUser, hasMessage, lastTurnOf, turnIn } from "./turns.js";
 import { firstRemovedMessageId } from "./posted-queue-edits.js";
 /** @import { Json } from "../types.js" */
@@ -20,11 +23,12 @@ import { firstRemovedMessageId } from "./posted-queue-edits.js";
  * @param {Rules} rules
  */
 export function cutOf(list, state, rules) {
+  // `edited` has the logged messages after changes that the app has made itself, as with `setMessages`.
   const { newest, edited = newest.logged, isDeleted } = state;
   const returnPoint = list.sending.length > 0 ? returnPointOf(list, state, rules) : undefined;
   const { parent = newest, end } = returnPoint ?? {};
   // Usually the whole conversation stays. If the user has gone back, it stays up to that turn. An empty thread imports
-  // the earlier messages of the list instead, unless it is empty because it was deleted.
+  // the earlier messages of the list (`oldChat`) instead, unless it is empty because it was deleted.
   let messages = edited;
   if (end !== undefined) messages = parent.logged.slice(0, end);
   else if (newest.logged.length === 0 && !isDeleted) messages = list.oldChat?.() ?? edited;
@@ -91,6 +95,7 @@ function pointAfterEarlierTurns(list, shown, { newest, followed }) {
   const lastUserMessage = list.earlier.findLast(isUser);
   // Without an earlier user message, the user has gone back to the start.
   if (!lastUserMessage) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
+  // Prefer the loaded branch. If that lacks the last earlier turn (`endIn` finds none), take the branch that has it.
   const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
   const end = turnIn(parent.logged, lastUserMessage)?.end;
   const continues = end === parent.logged.length && (parent === shown || parent === newest);
@@ -106,9 +111,9 @@ function pointAfterEarlierTurns(list, shown, { newest, followed }) {
  */
 function hasMissedReply({ sending }, shown, { thread, newest }) {
   const [userMessage, ...reply] = lastTurnOf(shown.logged);
-  // If the list lacks the last reply, it ends with [..., old user message, new user message]. Both are then in
-  // `sending`. So a reply is absent only if the last loaded or the newest logged user message precedes the new one
-  // there.
+  // For example, the log has `Q1 A1`, and the frontend posts `Q1 Q2`. No reply separates the two user messages, so both
+  // are in `sending`. That is the sign of an absent reply: `sending` has the last user message of the loaded branch
+  // before its end, or has that of the newest branch directly before its end.
   const resendsUserMessage = hasMessage(sending.slice(0, -1), userMessage.id);
   const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === sending.at(-2)?.id;
   if (!resendsUserMessage && !followsNewestUserMessage) return false;

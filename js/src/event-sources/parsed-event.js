@@ -3,6 +3,9 @@
 //
 // A *text* is the content of one message or the arguments of one tool call, and arrives in deltas. An event is a *bound*
 // of a text if no delta of that text may move past it, such as the END of its message.
+//
+// A *chunk* is one of AG-UI's *_CHUNK events, which have no START and END. The chunks of one text are a *stream*: the
+// first one opens it, and most other events close it (see chunk-streams.js).
 import { closesAll } from "./chunk-streams.js";
 /** @import { ChunkStreams } from "./chunk-streams.js" */
 

@@ -39,7 +39,7 @@ export function leaveRun(nodes, heldRun, error, codeEnded) {
  */
 async function leaveCancelledRun(nodes, heldRun, codeEnded) {
   await heldRun.awaitFunctions?.(codeEnded);
-  await heldRun.release(0).catch(() => {}); // the cluster closes what is open
+  await heldRun.release(0).catch(() => {}); // with 0 ms for a takeover, the cluster ends the run at once
   const run = await waitForEnd(nodes, heldRun);
   const { status, tail } = run;
   // The agent's own terminal event may have arrived before the cancel took effect.
@@ -60,9 +60,11 @@ async function leaveEndedRun(nodes, heldRun, error) {
 }
 
 /**
- * Leaves a run to the next host. But it tries to fail the run if it cannot tell whether a `run.call` has created its
- * child. Only the end of the run keeps the call from still doing so, and after a release, another host would repeat the
- * steps that are in progress.
+ * Leaves a run to the next host.
+ *
+ * The exception is a `CallInDoubt`: a request of `run.call` was rejected, but an earlier attempt of it can still create
+ * the child. Only the end of the run prevents that, so this tries to fail the run. After a release, another host would
+ * also repeat the steps that are in progress.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {unknown} error
@@ -96,9 +98,9 @@ const timeoutIn = ({ error, tail }) =>
     : undefined;
 
 /**
- * Gives up a run of `serve` (`heldRun.served`) after an error. After a release, the run and its error would come back at once, endlessly.
- * So this lets the lease expire, which the cluster counts as a takeover. No host can continue a run whose replay has
- * diverged, so such a run ends.
+ * Gives up a run of `serve` (`heldRun.served`) after an error. If it were released, a host would claim it at once and
+ * get the same error, endlessly. So this lets the lease expire, which the cluster counts as a takeover. No host can
+ * continue a run whose replay has diverged, so such a run ends.
  * @param {HeldRun} heldRun
  * @param {unknown} error
  */

@@ -61,7 +61,7 @@ export class LeaseRenewer {
   watch(heldRun) {
     // `use` is "written" if this process writes to the run. Otherwise it holds the run only as a lock, or is idle.
     if (heldRun.use === "written") this.#cancels.watch(heldRun);
-    if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // it can be from an older copy of this package
+    if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // an older copy of this package sets no `clock`
     // This run's lease may be shorter than those for which the timer was set.
     if (!this.#timer || this.#due > Date.now() + heldRun.leaseMs / 4) this.#scheduleRenewal();
   }
@@ -74,8 +74,8 @@ export class LeaseRenewer {
 
   /**
    * Reports whether a serverless platform has ended the incoming request in which a run was renewed. The only sign is
-   * that the timer no longer fires. A renewal takes at most 1.25 times the lease time, so after 1.5 times it is
-   * overdue.
+   * that the timer no longer fires. The request of a renewal is retried for one lease time, and its last attempt can
+   * take a further quarter. So after 1.5 times the lease time, the next timer is overdue.
    * @param {HeldRun} heldRun
    */
   hasEnded(heldRun) {
@@ -92,9 +92,9 @@ export class LeaseRenewer {
     this.#due = due;
     this.#timer = this.#setWatchedTimer(ms, async () => {
       // This timer only warns, because the event loop can also block during the request.
-      const watch = this.#setWatchedTimer(ms, () => {});
+      const delayWatch = this.#setWatchedTimer(ms, () => {});
       await this.#renew(ms);
-      clearTimeout(watch);
+      clearTimeout(delayWatch);
       this.#timer = undefined;
       this.#scheduleRenewal();
     });
@@ -145,7 +145,7 @@ export class LeaseRenewer {
    */
   #applyResult(heldRun, { runId, ok, code, cancelRequested }, sentAt) {
     // `confirm` records that the lease was valid at that time. Steps then need not wait for their start records.
-    if (ok) heldRun.confirm?.(sentAt); // it can be from an older copy of this package
+    if (ok) heldRun.confirm?.(sentAt); // an older copy of this package lacks `confirm`
     if (cancelRequested) heldRun.stop(cancelledError(runId));
     // An append in progress (`writes`) may have ended the run. Its response will tell.
     if (code === "run_ended" && heldRun.writes) return;

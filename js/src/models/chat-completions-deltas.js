@@ -65,7 +65,8 @@ function mergeStrings(name, before, next) {
 }
 
 /**
- * Appends items to a list. An item that continues the text of the last one is merged into it, unless that is signed.
+ * Appends items to a list. An item that continues the text of the last one is merged into it, unless that one has a
+ * `signature`, with which a provider closes a piece of reasoning.
  * @param {any[]} list
  * @param {any[]} items
  */

@@ -3,6 +3,12 @@
 //
 // This file decides which requests become steps. model-call.js performs the step. A misuse is reported as an HTTP 400
 // response, because libraries take an exception for a network error, and retry.
+//
+// Terms:
+//   - A *scope* is the agent, or the function of one step. Only the scope of a step has an `outer` one.
+//   - A *mark* identifies a run and a scope in the async context. From it, a request learns its run.
+//   - The library p-queue starts a job in the async context of the previous job, which can belong to another run.
+//     `patchQueues` corrects that. A fetch from `fetchFor` knows its run, and does not need it.
 import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";
 import { turn } from "../platform/timers.js";
@@ -36,7 +42,7 @@ const originalFetch = globalThis.fetch;
 export function fetchFor(owner, options) {
   const marks = marksOf("the first argument of fetchFor", owner);
   const durable = bindToMarks(marks, buildFetch("fetchFor", options));
-  // A mark identifies a run and a scope in it. It refers to the run's steps weakly, so they can be gone.
+  // A mark refers to the run's steps weakly, so they can be gone.
   const steps = marks[0]?.run.steps.deref();
   if (steps) fetchUseOf(steps); // from now on, the run warns if it ends without a model request
   return durable;
@@ -82,9 +88,9 @@ function buildFetch(functionName, options) {
     if (isUnread) fetchUseOf(steps).hasRequest = true;
     if (!request) return send(init);
 
-    // The agent can have imported p-queue since it began, so patch that again.
+    // The agent can have imported p-queue since it began, so patch again, if the option `globalHooks` allows patches.
     if (steps.globalHooks && functionName !== "fetchFor") patchQueues();
-    // The agent has returned, and this request comes too late, for example from a queue.
+    // The agent and its steps have ended by themselves, and this request comes too late, for example from a queue.
     if (steps.isClosed && !scope.isStopped) return runEndedResponse(scope);
     // A poll for a background response is stored only when that response has finished.
     if (isPlainPoll(scope, request)) {
@@ -137,7 +143,8 @@ function warnIfNoAsyncContext() {
 }
 
 /**
- * Serves a call of `fetch` whose run or step is over. A model request gets an error, and any other request passes.
+ * Serves a call of `fetch` whose run or step is over. A model request gets an error, after the pending promise
+ * callbacks have run (`turn`). Any other request passes.
  * @param {unknown} input
  * @param {RequestInit | undefined} given
  * @param {(init: RequestInit | undefined) => Promise<Response>} send

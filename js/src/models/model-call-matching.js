@@ -6,7 +6,16 @@
 //   - If that is ambiguous, the request is sent anew if nothing has used the recorded reply. Otherwise the run fails
 //     with `steps_diverged`, so that no call gets a wrong reply.
 //
-// Each scope (the agent, or the function of one step) matches its own calls. Here a request is given by its digests.
+// Each scope (the agent, or the function of one step) matches its own calls. Here a request is given by its digests:
+// four hashes, from coarse to exact. The *fit* of two requests says what they have in common. From worst to best:
+//
+//   none          nothing
+//   userMessage   the last user message, and the number of tool results after it
+//   words         everything but the words that have a digit, such as dates and ids
+//   allButTimes   everything but the times
+//   exact         everything
+//
+// A recorded call is *droppable* if nothing has used its reply, so that a host can go on without it.
 import { perObject } from "../platform/per-object-cache.js";
 import { pause } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -154,6 +163,7 @@ class ModelCallMatcher {
   #canUse(request, call) {
     const fit = fitOf(request, call.digests);
     if (fit === fits.none) return false;
+    // Steps with the same name are numbered from 1, and `countOf` says how many of them this host has called.
     const wasMadeOnThisHost = call.number <= this.#scope.countOf(call.name);
     return !wasMadeOnThisHost && fit >= this.#requiredFit(call);
   }
@@ -163,8 +173,8 @@ class ModelCallMatcher {
    * @param {RecordedCall} call
    */
   #requiredFit({ fullName, isFromFailedRun, isDroppable }) {
-    // The replay has discarded this call's reply. Its prompt can depend on another discarded reply, so only the times
-    // may differ. An older copy of this package lacks `replies`.
+    // A host has dropped this call, and has sent another request instead. Its prompt can depend on another dropped
+    // reply, so only the times may differ. An older copy of this package lacks `replies`.
     if (this.#scope.order.replies?.isDropped(fullName)) return fits.allButTimes;
     // In the retry of a failed step, a prompt with other words is the fix, so it must not get the old reply.
     return isFromFailedRun && isDroppable ? fits.words : fits.userMessage;

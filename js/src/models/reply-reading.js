@@ -1,6 +1,6 @@
 // Reads the response of a model provider into the value that the step stores (see reply-record.js). While it reads, it
 // passes the model's output on to the live events of the run, and reports the token usage. A frame is one JSON event of
-// a stream.
+// a stream. To *join* frames is to merge their deltas, which the `joiner` of each API format does.
 import { shortIdOf } from "../conversation/call-ids.js";
 import { canonicalJson, isObject } from "../json.js";
 import { isUnfinished } from "./background-responses.js";
@@ -47,6 +47,8 @@ export async function readReply(
   if (isObject(json)) reply.body = readBody(request, json, step, liveEvents);
   else reply.frames = await readStream(request, framesIn(response, json), originalStream, step, liveEvents);
 
+  // Make the ids of tool calls unique, in two ways. `replaceRepeatedIds` changes the reply, so the provider's library
+  // sees the new ids. `callIds` are only for the log, which also needs short ids.
   const hasNewIds = hasCallsWithIds(reply) && replaceRepeatedIds(request, reply, step, await earlierCalls());
   const body = bodyOf(request, reply);
   const sentIds = format.callsOf(body).map(({ id }) => id);
@@ -54,10 +56,13 @@ export async function readReply(
   const callIds = reserveCallIds(shortIds, takenIds, step);
   if (callIds.some((id, index) => id !== sentIds[index])) reply.callIds = callIds;
 
+  // A reply can repeat ("echo") fields of its request. Without values to set, `setEchoedFields` makes them null, which
+  // saves space. reply-rebuilding.js fills them in from the request again.
   const echoed = echoedFieldsIn(request, body);
   if (echoed.length > 0) reply.echoed = echoed;
   setEchoedFields([body, ...originalStream.frames.map((frame) => frame.response)], echoed, {});
-  // If ids were replaced, the original stream still has the old ids. So it must not be stored.
+  // The original stream is stored as `sent`, unless the joined frames can generate it. If ids were replaced, it still
+  // has the old ids, and must not be stored either.
   if (!reply.frames || hasNewIds || canBeGenerated(request, originalStream.frames, reply.frames)) return reply;
   return { ...reply, sent: await packFrames(originalStream.frames, reply.frames) };
 }
@@ -104,7 +109,8 @@ function throwUnlessReply({ format, retrieves }, body) {
   // A program that retrieves a background response gets it even if it has failed, because the program expects that.
   if (!retrieves) throwErrorIn(body);
   if (format.isReply(body)) return;
-  // A body with `usage` does come from a model, but has a form that this package does not know.
+  // A body with `usage` does come from a model, but has a form that this package does not know. Another attempt
+  // would not help, so the error is not transient (`false`).
   if (body.usage) throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, false);
   throw new Error("the body is not the reply of a model");
 }
@@ -164,7 +170,7 @@ const canBeGenerated = (request, originalFrames, joinedFrames) =>
 
 /**
  * Reports the token usage of a reply to its step.
- * @param {Parameters<typeof readReply>[2]} step
+ * @param {Step} step
  * @param {ModelRequest} request
  * @param {Json} body
  */

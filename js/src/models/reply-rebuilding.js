@@ -1,5 +1,8 @@
 // Rebuilds the response body for the provider's library from the reply that a step has stored (see reply-record.js).
 // Every host does that, also the one that has fetched the reply. A frame is one JSON event of a stream.
+//
+// The `frames` of a stored reply are *joined*: their deltas are merged. *Echoed* fields are those in which a reply
+// repeats its request. They are stored as null.
 import { objectsIn } from "./provider-json.js";
 import { unpackFrames } from "./stream-packing.js";
 /** @import { Json, ModelRequest } from "../types.js" */
@@ -17,6 +20,7 @@ export async function rebuildBody(request, stored) {
     setEchoedFields([body], echoed, request.body);
     return { json: JSON.stringify(body) };
   }
+  // `packedStream` is the provider's original stream, compressed. Without it, a stream is generated from the frames.
   const canUnpack = packedStream && "DecompressionStream" in globalThis;
   const stream = canUnpack ? await unpackFrames(packedStream, frames) : generateStream(request, frames);
   const responses = stream.map(({ response }) => response);

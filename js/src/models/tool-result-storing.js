@@ -1,5 +1,8 @@
 // A request to a model has a tool result, and its tool call has been found. This file appends the result to the
 // conversation, unless the call must not get one, or gets it from the step of a durable tool.
+//
+// A call is *paired* once a request has brought its result, and later requests are then not matched with it. It has
+// `earlier` if an earlier run has made it. It is *silent* if its reply stays out of the conversation.
 import { resultEvent } from "../events.js";
 import { escaped } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
@@ -27,6 +30,7 @@ export async function storeResult(steps, call, { id: sentId, result }) {
   if (isSilentCall(call) || hasUndecidedInterrupt(steps, call) || hasToolStep(steps, call)) return false;
 
   const isDenied = call.earlier !== undefined && isDeniedOrCancelled(call.earlier);
+  // If the log has the result already, there are no events, and `storeOnce` appends nothing.
   const events = call.hasResult ? [] : [{ ...resultEvent(call.id, "", metadataOf(result, isDenied)), content }];
   call.hasResult = true;
   const outcome = await steps.storeOnce(resultKeyOf(call), events);
@@ -70,9 +74,10 @@ function hasUndecidedInterrupt(steps, { id, sentId, earlier }) {
  * @param {TrackedCall} call
  */
 function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult }) {
-  // The tool has begun in this run, in an unfinished earlier run, or after an approval.
+  // The tool has begun in this run (`toolPlaces` has the scope of each such call), in an unfinished earlier run, or
+  // after an approval (`executions` has those outcomes).
   if (toolPlaces.has(id) || earlier?.hasBegun || (earlier && executions.has(id))) return true;
-  // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it.
+  // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it. `past` has its records.
   const isOpen = (/** @type {string} */ step) => `/${step}`.includes(`/tool:${escaped(id)}#`) && !past.recordOf(step);
   return !hasResult && past.records.some(({ begin }) => begin && isOpen(begin));
 }

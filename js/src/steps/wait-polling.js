@@ -13,7 +13,7 @@ import { pause } from "../platform/timers.js";
 
 /** How long one request waits for a message or a child. Proxies often end a request after 30 s. */
 const longPollMs = 5000;
-/** Changes within this time share one request. A run that is released at once needs none. */
+/** Waits that begin within this time share one request. If the host releases the run meanwhile, none is sent. */
 const gatherMs = 10;
 
 /** Polls the cluster for the messages and children that the steps of a run wait for. */
@@ -95,7 +95,8 @@ export class WaitPoller {
 export const needsPolling = ({ message, call }) => message === true || call !== undefined;
 
 /**
- * Returns the end of the wait for a child that has ended.
+ * Returns how the wait for an ended child ends. `at` is the child's end on this host's clock. Waits that end together
+ * return in the order of `at`, so 0 puts a child with an unknown time first.
  * @param {Child} child
  * @param {Clock} clock
  */

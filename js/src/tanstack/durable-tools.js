@@ -139,6 +139,7 @@ export class ToolCalls {
       if (this.#resultCanChange(tool, toolCallId)) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
+          // If an MCP server asks for more input, the tool throws. `inputRequestOf` stores that as a result.
           (attempt) => run(attempt).then((output) => ({ output, metadata: invocation.metadata }), inputRequestOf),
           // `exact` keeps the types in the output that JSON would lose.
           { ...settings, exact: true, callId: toolCallId },
@@ -172,7 +173,8 @@ export class ToolCalls {
   }
 
   /**
-   * Returns the execution of an approved call, if an earlier loop of this run has executed it.
+   * An agent can run `chat` (a "loop") more than once in a run. If an earlier loop has executed an approved call, this
+   * returns that outcome, so that one approval does not run the tool twice.
    * @param {string} toolCallId
    */
   #reuseExecution(toolCallId) {

@@ -49,7 +49,8 @@ export class InvokeState {
   }
 
   /**
-   * Sets who may approve calls. `chat` also takes approvals from messages, and a frontend can write those.
+   * Sets who may approve calls. `chat` also accepts approvals that it finds in the messages, and a frontend can write
+   * those. So a tool with a restricted approval checks the log's interrupts before it runs.
    * @param {"write" | undefined} needs
    * @param {History["interrupts"]} interrupts
    * @param {string} runId
@@ -98,7 +99,7 @@ export class InvokeState {
 
   /**
    * Stores a chunk that `chat` has yielded: with the step of the current model call, as a step of its own if it is a
-   * tool result, or else as a plain event.
+   * tool result, or else as a plain event. Other chunks of tool calls are dropped outside a model's reply.
    * @param {any} chunk
    */
   async #handleChunk(chunk) {
@@ -153,6 +154,7 @@ export class InvokeState {
         interrupt: interrupt.metadata?.kind === "approval" ? withNeeds(interrupt, this.#approverNeeds) : interrupt,
       });
     const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // drop the usage, which covers only the last model call
+    // runlog spells finish reasons with a hyphen: "tool_calls" becomes "tool-calls".
     this.#steps.scope.note({
       metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") },
     });
@@ -169,5 +171,6 @@ function resultOf({ toolCallId, content, metadata }) {
   let outcome;
   if (toolResultOutcome === "denied") outcome = { denied: true };
   else if (state === "output-error") outcome = { failed: true };
+  // `withPartsMark` flags a result that is a list of parts with files.
   return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));
 }

@@ -37,9 +37,9 @@ export async function unsavedMessages(log, { runId, status }) {
  * not all versions of TanStack save them, and some models use the same ids in each turn. So the content is compared
  * too, and each saved message can match only one message of the log.
  * @param {any[]} saved
- * @param {any[]} others the messages from the run's log
+ * @param {any[]} logged the messages from the run's log
  */
-export function merge(saved, others) {
+export function merge(saved, logged) {
   const merged = [...saved];
   const lastUserIndex = saved.findLastIndex(({ role }) => role === "user");
   /**
@@ -47,13 +47,13 @@ export function merge(saved, others) {
    * @type {Map<any, number>}
    */
   const indexes = new Map();
-  for (const message of others) {
+  for (const message of logged) {
     if (message.role === "tool") {
       // Add a tool result, unless it already follows the message with its call.
       const hasCall = (/** @type {any} */ candidate) =>
         candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
       const caller = [...indexes.keys()].findLast(hasCall);
-      // `at` is the index of the message with the call. That message is one of the log, or else only a saved one.
+      // `at` is the index in `merged` of the message with the call. If the log lacks it, a saved message can have it.
       const at = indexes.get(caller) ?? saved.findLastIndex(hasCall);
       const results = merged.slice(at + 1, endOfResults(merged, at));
       // A saved call can have the id that the model has sent, and not that of the transcript.
@@ -91,7 +91,8 @@ function isSame(saved, logged, isRecent) {
   const savedCall = saved.toolCalls?.[0];
   const loggedCall = logged.toolCalls?.[0];
   if (saved.role !== "assistant") return false;
-  // A call without a parent gives its id to its message. Such an id proves nothing, because models repeat call ids.
+  // A tool call without a `parentMessageId` gets a message with the call's own id. Such an id proves nothing, because
+  // models repeat call ids.
   const hasSameId = saved.id === logged.id && logged.id !== loggedCall?.id;
 
   // The saved message is only text. Without the same id, equal texts count only within the last turn.

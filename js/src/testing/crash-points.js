@@ -9,8 +9,8 @@ import { CallSite } from "./call-site.js";
 
 /**
  * @typedef {Object} Point where a host can die
- * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind `before` and `after` are about the function
- *   of a step
+ * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind a step's function is about to begin, has
+ *   streamed its first text, or has ended. Or a step's outcome is stored, a step begins to wait, or the run is ending
  * @property {string} step the numbered name. It is empty at the end of a run
  * @property {CallSite} [line] of the call of the step
  * @typedef {{ step: string, line: CallSite, value?: string }} Called `value` is the result as JSON
@@ -53,9 +53,9 @@ export class Probe {
     this.#steps = steps;
     this.#reached = reached;
     heldRun.probe = this;
-    // `loop()` is what an adapter calls when the agent loop of its framework begins: the host then does not release the
-    // run while it only waits. The probe never ends that state. A release for a sleep would replay the agent, so that
-    // even a run without a crash would show the mistakes that the test looks for.
+    // A host releases a run that only sleeps, and the next host replays the agent. Even a run without a crash would
+    // then show the mistakes that the test looks for. `loop()` prevents that release. It is meant for the agent loop of
+    // a framework, and here that state never ends.
     steps.loop();
   }
 

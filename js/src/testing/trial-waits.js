@@ -11,7 +11,7 @@
  */
 
 /**
- * Reports whether a run does nothing but wait for its sleeps, inboxes and children.
+ * Reports whether a run does nothing but wait for its sleeps, inboxes and children, with no append in progress.
  * @param {HeldRun} heldRun
  */
 export const onlyWaits = ({ waits }) => waits?.rests;
@@ -23,6 +23,8 @@ export const onlyWaits = ({ waits }) => waits?.rests;
  */
 export function isAboutToWork(run, { heldRuns, servedAgents }) {
   if (heldRuns.some(({ runId }) => runId === run.runId)) return run.cancelRequested;
+  // A run is not ready while it waits for an earlier run of its thread, for the end of the run that has deferred it
+  // ("caller"), or for room in a concurrency limit.
   return servedAgents.has(run.agent) && !["thread", "caller", "limit"].includes(run.wait?.for ?? "");
 }
 

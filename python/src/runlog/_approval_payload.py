@@ -10,7 +10,10 @@ def has_approved_value(payload: object, decision: bool) -> bool:
 
 
 def denies(payload: object) -> bool:
-    """Returns whether the payload forbids the tool to run. Forms and databases turn `false` into the other values."""
+    """Returns whether the payload forbids the tool to run.
+
+    Forms and databases can turn `false` into None, 0, "" or "false". So these deny, too, as the value of `approved`.
+    """
     if isinstance(payload, dict) and "approved" in payload:
         return payload["approved"] in (False, None, 0, "", "false")
     return payload is False

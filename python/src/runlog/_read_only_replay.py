@@ -22,7 +22,8 @@ from ._records._same_name_warning import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 
-# A replay that needs longer probably waits for a missing call. It frees its slot, so that such waits overlap.
+# Only so many replays run at once, each in a "slot". A slow replay probably waits for a call that the agent never
+# makes. It frees its slot when its polls are this many seconds apart, so that such waits overlap.
 _SLOT_TIME = 0.1
 _AGENT_TIMEOUT = 30.0  # for code outside steps before the end of the records
 _GRAPH = "%graph#1"  # the name of the first step record of a LangGraph graph
@@ -129,7 +130,8 @@ class ReadOnlyReplay(AppendBatcher):
         missing = execution.scopes.agent.missing  # the first recorded call or cancel that the agent has not repeated
         fatal_error = execution.fatal.error
         failure = fatal_error or error
-        # A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
+        # Parallel tools can change one context object. If one of them has no result, the replay takes it as cut off,
+        # and cannot restore the changes (`context_lost`). But if a host holds the run, that tool is still running.
         if fatal_error and fatal_error.code == "context_lost" and self._is_held:
             return None
         if not missing:

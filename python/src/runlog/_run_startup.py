@@ -30,7 +30,7 @@ async def start_up(hosted: HostedRun) -> Execution:
     branch = await _read_conversation(host, held_run)
 
     execution = Execution(host.nodes, host.levels, held_run, hosted.writer, journal, branch)
-    execution.result_is_stored |= host.publishes_result
+    execution.result_is_stored |= host.publishes_result  # otherwise only a child run stores its return value
     execution.fatal.on_divergence = functools.partial(_stop_diverged, held_run)
     await publish_results_at_start(execution)
     hosted.execution = execution
@@ -38,7 +38,11 @@ async def start_up(hosted: HostedRun) -> Execution:
 
 
 async def _wait_for_turn(held_run: HeldRun) -> None:
-    """Waits until this process has ended its work on the same run with an older lease, and has a free slot."""
+    """Waits until the run may begin on this host.
+
+    If this process had the same run with an older lease (`replaced`), that work must end first. A run of `serve` also
+    needs one of the slots that the option `concurrency` allows.
+    """
     if held_run.replaced:
         await held_run.replaced.dropped.wait()
         held_run.replaced = None
@@ -59,6 +63,7 @@ def _check_takeovers(host: Host, held_run: HeldRun, journal: Journal) -> None:
     # For a claimed run, the cluster counts the hosts that have died.
     if not held_run.claim and journal.takeovers > host.max_takeovers:
         raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
+    # A serverless handler has limited time for each invocation. A step that needs longer is cut off in each of them.
     times = journal.cut_offs
     if host.leases.is_invocation and times > host.max_takeovers:
         why = f"A step was cut off {times} times in a row. It takes longer than one invocation of the handler."
@@ -71,8 +76,10 @@ async def _read_missing_fields(nodes: Nodes, held_run: HeldRun, journal: Journal
         held_run.created_by = (await find_run(nodes, held_run.first_run_id) or {}).get("createdBy")
     if held_run.metadata is None:  # the response to the claim has left it out
         held_run.metadata = (await find_run(nodes, held_run.run_id) or {}).get("metadata") or {}
-    # A run that resumes interrupts continues work that began in an earlier run, and needs that run's input.
-    # A deferred child, the only kind of run with a `callerStatus`, has no metadata, and needs the same read.
+    # A run that resumes interrupts continues work that began in an earlier run, and needs that run's input. With it
+    # comes `first_unset`: the fields of a pydantic input that its sender has not set. Those are usually in a run's
+    # metadata. A child from `run.defer` has no metadata, and so needs the same read. Only such a child
+    # has a `callerStatus`.
     if journal.has_decisions or held_run.run.get("callerStatus"):
         journal.first_input, journal.first_unset = await read_first_input(nodes, held_run.run_id)
 
@@ -93,7 +100,8 @@ async def _read_conversation(host: Host, held_run: HeldRun) -> JsonObject:
 def _stop_diverged(held_run: HeldRun, error: RunlogError) -> None:
     """Stops a claimed run whose agent has diverged from its records.
 
-    Another host may have the right code. It must not find records of how this agent has handled the error.
+    Another host may have the right code. It must not find records of how this agent has handled the error. In a crash
+    test (`probe.is_test`), the host keeps the run.
     """
     if held_run.claim and not held_run.probe.is_test:
         held_run.stop(error)

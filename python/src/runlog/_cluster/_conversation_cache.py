@@ -11,7 +11,7 @@ from ._history import read_branch
 from ._nodes import Nodes
 
 MIN_CONVERSATION_BYTES = 128 << 10
-"""A shorter conversation comes with its claim, because that is cheaper than a request."""
+"""A node sends a shorter conversation with the claim that gives a host the run. That is cheaper than a request."""
 
 _MAX_BYTES = 32 << 20  # of all values of a cache
 # The overhead of one entry.
@@ -50,6 +50,7 @@ class ConversationCache(BoundedCache):
         copy = self.get(thread_id)
         cached: JsonObject = marshal.loads(copy) if copy else {}
         branch = await read_branch(nodes, run_id, known=cached.get("known", ""), **query)
+        # `messagesKept` and `runIdsKept` count the items that the node has left out at the start of each list.
         for name in ("messages", "runIds"):
             if unchanged := branch.pop(f"{name}Kept", 0):
                 branch[name][:0] = cached[name][:unchanged]

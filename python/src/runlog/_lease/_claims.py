@@ -39,7 +39,9 @@ class Claims:
         works_on: Callable[[str, int], bool],
         above_chars: int | None,
     ) -> None:
-        """`fields` are those that all claims have. `above_chars` is the option of Summarize.
+        """`fields` are those that all claims have.
+
+        `above_chars` is set if the host summarizes conversations: it is the length above which one needs a summary.
 
         `works_on` says whether this host still works on a run at an epoch.
         """
@@ -49,7 +51,8 @@ class Claims:
         # The idempotency key of a claim without a response, which may have got runs.
         self._pending_key: uuid.UUID | None = None
         self._next_count = _MIN_RUNS  # the most runs that the next claim asks for
-        self._instance = uuid.uuid4().hex  # the cluster does not give an instance a run again that it has given back
+        # Identifies this `serve`. If it gives a run back, the cluster does not give it that run again.
+        self._instance = uuid.uuid4().hex
 
     async def claim(self, slots: ConcurrencySlots, wait: float) -> list[LeasedRun]:
         """Returns runs for the free slots, each with a lease.
@@ -87,15 +90,19 @@ class Claims:
         return []
 
     async def leave(self) -> None:
-        """Tells the cluster that this host is gone, so that the next ready run wakes another host at once."""
+        """Tells the cluster that this host is gone.
+
+        The cluster can start ("wake") hosts with a webhook. It then does so at once for the next ready run.
+        """
         path = f"/v1/claims?instance={self._instance}&leaves=true"
         with contextlib.suppress(RunlogError):  # then the wake comes a lease later
             await self._nodes.send("POST", path, {**self._fields, "max": 0}, final_codes=OLD_CLUSTER_CODES)
 
     async def _end_early(self, key: uuid.UUID, slots: ConcurrencySlots, count: int) -> None:
-        """Ends a waiting claim when a parent run takes one of its slots back.
+        """Ends a waiting claim when the host has fewer free slots than the claim has asked for.
 
-        A second request with the same key ends the first. The response to the first has the runs, if there are any.
+        That happens when a run has given up its slot to wait for its children, and takes a slot again. A second request
+        with the same key ends the first. The response to the first has the runs, if there are any.
         """
         await slots.until(lambda free: free < count)
         with contextlib.suppress(RunlogError):
@@ -117,7 +124,8 @@ class Claims:
             response = await self._post(
                 key, count, 0.0, retry_timeout, _NOTHING_CONFIRMED if still_held else confirmation
             )
-        # Each run also gets the cluster's clock, and the time that has passed before its lease began.
+        # Each run also gets the response's fields about time: the state of the cluster's clocks, and how long the host
+        # may keep a run that waits for children (`stayMs`). `waitedMs` is the time that passed before its lease began.
         times = {name: response.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
         waited = int((sent - began) * 1000) + (response.get("waitedMs") or 0)
         runs = [run | times | {"waitedMs": waited, "instance": self._instance} for run in response["runs"]]

@@ -45,11 +45,15 @@ class IdleRelease:
     async def try_release(self, waits: list[Wait], seconds_left: float, *, has_reacted: bool) -> bool:
         """Releases a run that only waits, if that is useful and safe.
 
-        `seconds_left` is the time until its first wait ends. `has_reacted` says that `seconds_until_allowed` are over.
+        `waits` are the run's open waits. Of those for running children, it can have as few as one.
+        `seconds_left` is the time until the first wait ends. `has_reacted` says that the agent has had its time to
+        react to its last result (see `seconds_until_allowed`).
+
         It returns True if the caller must check again at once, because the run is released or something has changed.
         """
         held_run = self._held_run
         is_long = seconds_left > SHORT_WAIT
+        # A crash test (`probe.is_test`) keeps the run even during a long wait.
         is_useful = held_run.draining or (is_long and not held_run.probe.is_test)
         if not is_useful:
             return False
@@ -68,14 +72,22 @@ class IdleRelease:
             self._held_run.slots.watchers.discard(self._changed)
 
     def _can_wait_without_host(self) -> bool:
-        """The cluster wakes only a run of `serve`, which has a claim. And a timeout of asyncio would never expire."""
+        """Returns whether the run can be released until a wait is over. That needs three things:
+
+        - It is a run of `serve`, which has a claim. The cluster wakes no other run.
+        - A drain holds no step back. Such a step needs the next host at once.
+        - The agent has no pending timeout of asyncio, which would never expire without a host.
+        """
         return bool(self._held_run.claim) and not self._gate.holds_back and not has_timeout(self._held_run)
 
     async def _release_until_woken(self, waits: list[Wait]) -> bool:
         held_run = self._held_run
-        await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
+        # A timeout of asyncio may have just expired. `has_timeout` then no longer finds it, but it has not cancelled
+        # the wait yet. Let it do so, which sets `changed`.
+        await let_code_run()
         if self._changed.is_set():
             return True
+        # An event loop such as uvloop does not show its timers, so the agent may have a timeout after all.
         if hides_timers(held_run):
             if self._keep_while_host_has_room():
                 return False

@@ -3,8 +3,11 @@
 A message is a run that is queued behind this run in the thread. The step "takes" it: it removes that run from the
 queue, and returns the run's input. With a deadline, it waits until then for the first message.
 
-Taking cannot be undone, so the agent must get each message that is taken. That is why the step takes nothing while it
-has lost a race, and why it still returns its messages if a cancel arrives while it stores them.
+Taking cannot be undone, so the agent must get each message that is taken. Two rules follow:
+
+- An agent can *race* the inbox against other work, and stop awaiting it when that work ends first. The inbox has then
+  "lost the race", and takes nothing.
+- If a cancel arrives while the step stores its messages, it still returns them. The cancel takes effect afterwards.
 """
 
 import asyncio
@@ -25,22 +28,32 @@ _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 
 
 class InboxStep(WaitStepCall):
-    """One call of the inbox. `Run.race` cancels it when it loses. For the races of asyncio, it must guess."""
+    """One call of the inbox.
+
+    `Run.race` cancels ("dismisses") it when it loses. But `asyncio.wait` and the like leave a losing task running, so
+    the step must guess whether the agent still awaits it.
+    """
 
     def __init__(self, execution: Execution, escaped: str, until: int | None, listens: bool) -> None:
-        """With `listens`, the step does not guess, and so never counts as having lost a race of asyncio."""
+        """`escaped` is the step's name as records spell it. `until` is the deadline, or None if it does not wait.
+
+        With `listens` (the option `keep_listening`), the step does not guess, and assumes that the agent awaits it.
+        """
         super().__init__(execution, escaped, until)
         self._has_lost_race: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._delayed_cancel: asyncio.CancelledError | None = None  # it arrived while the messages were being stored
         journal = execution.journal
         has_stored_result = self.name in journal.finished and self.name not in journal.cancelled
+        # By this entry, `Run.race` finds the step. It does not cancel one that `is_taking`: the log has its messages,
+        # or is about to get them.
         self._race_entry = OpenInbox(is_taking=has_stored_result)
 
     async def finish(self) -> Any:
         inboxes = self.execution.scopes.inboxes()
         with inboxes.opened(self._race_entry):
             if inputs := await super().finish():
-                inboxes.with_messages.update(self._race_entry.tasks_around)  # these branches win their races
+                # `tasks_around` has the race branches that enclose this step. With messages, they win their races.
+                inboxes.with_messages.update(self._race_entry.tasks_around)
         if self._delayed_cancel:
             cancel_again(self._delayed_cancel)
         return inputs
@@ -62,7 +75,8 @@ class InboxStep(WaitStepCall):
             inbox = await self._read_messages_to_take()
             if not inbox["inputs"] and not may_be_empty:
                 return None
-            if self.execution.waits.has_returned(self._surroundings):  # nobody would get the result
+            # If the agent, or the step that has called the inbox, has returned, nobody would get the messages.
+            if self.execution.waits.has_returned(self._surroundings):
                 raise Abandoned
 
             record = {"step": self.name, "value": inbox["inputs"]}

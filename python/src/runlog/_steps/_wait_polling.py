@@ -1,10 +1,15 @@
 """Polls the cluster for the messages and child runs that a run waits for, while its host keeps the run.
 
 The poller only records what it learns, in `Wait.event_time`. `_wait_scheduler.py` then ends the waits. One long poll
-(the
-"open request") serves all waits of the run. It is replaced when a new wait begins, or when the client changes its node.
+(the "open request") serves all waits of the run. It is replaced when a new wait begins, or when the client changes its
+node.
 
-In this file, a call is the step that waits for a child run, and an inbox is the step that waits for a message.
+Terms:
+- A *call* is the step that waits for a child run, and an *inbox* is the step that waits for a message.
+- An inbox *takes* messages only while the agent awaits it. An *unawaited* one, as after a lost race, is still polled
+  for (`needs_message_poll`), but only until it has missed a message, to warn of that.
+- A run can have thousands of calls. `representatives()` returns the open waits without most of those whose children
+  are running. `running_children` has all of those, and `update_child` keeps both up to date.
 """
 
 import asyncio

@@ -75,7 +75,7 @@ class Splitter:
         self.subclasses: set[type] = set()
         """The subclasses that `split` has met, and whose class it keeps."""
         self.lost: set[str] = set()
-        """The attributes that `split` has left out, and that `join` does not make again, as `Class.name`."""
+        """The attributes that `split` has left out, so that the rebuilt value lacks them, as `Class.name`."""
         self.classes = ClassesByName()
 
     def split(self, value: Any) -> tuple[Any, JsonObject]:
@@ -105,7 +105,7 @@ class Splitter:
         # A built-in class itself needs no shape. A subclass of the user is kept only if an annotation names it.
         if cls not in _COMMON_SUBCLASSES and (cls in BASES or not self._is_annotated(cls)):
             return {}
-        if not is_only_its_base(value):
+        if not is_only_its_base(value):  # it has more state, such as attributes
             warn_once(_BASE_ONLY, cls.__name__)
             return {}
         self.subclasses.add(cls)

@@ -92,7 +92,8 @@ def _comparable_fields(
     if not is_dict_for_class:
         yield from sent_fields.items()
         return
-    # The dict is constructor input. The class may drop a field, or change a plain value.
+    # The dict is constructor input. The class may drop a field, or change a plain value. So only the fields that
+    # arrive and contain objects are compared.
     names_by_alias = field_names_by_alias(type(got))
     for key, part in sent_fields.items():
         name = names_by_alias.get(key, key)
@@ -133,7 +134,10 @@ def _names_class_of(value: Any, classes: list[type]) -> bool:
 
 
 def _fits_without_conversion(sent: Any, classes: list[type]) -> bool:
-    """If so, another class is a loss, as when a subclass arrives as its base."""
+    """Returns whether the annotation allows the sent value as it is.
+
+    If so, a change of its class is a loss, as when a subclass arrives as its base.
+    """
     if type(sent) in (dict, *_ITEMS):  # JSON cannot tell a list from a tuple or a set
         return False
     return any(cls in type(sent).__mro__ for cls in classes)

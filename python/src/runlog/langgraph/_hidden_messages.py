@@ -40,5 +40,8 @@ class HiddenMessages:
 
 
 def _digests_of(message: VisibleMessage) -> list[str]:
-    """Returns a digest for each tool call, or else for the message. So a call that a node copies stays hidden."""
+    """Returns a digest for each tool call of a message, or one for the whole message if it has no calls.
+
+    So if a node copies a hidden tool call into a message with another text, that message is recognized, too.
+    """
     return [hashlib.sha256(json.dumps(part).encode()).hexdigest()[:16] for part in message.calls or [message]]

@@ -31,7 +31,8 @@ def edit_of(request: ToolCallRequest, decisions: Decisions) -> JsonObject | None
     call = request.tool_call
     edits: dict[str | None, JsonObject] = field_of(request.state, EDITS) or {}
     action = {"name": call["name"], "args": call["args"]}
-    # After a review of one call, the request has the edit already. It is recognized by the equal decision.
+    # After a review of one call, `request` has the edited call already. Its sign is that a decision of this run has
+    # the same name and arguments as its `edited_action`.
     is_edited_per_call = any(field_of(payload, "edited_action") == action for payload in decisions.values())
     return action if is_edited_per_call else edits.get(call["id"])
 
@@ -95,6 +96,7 @@ def rejection_for(request: Any, payload: Any) -> Any:
     if not isinstance(request, dict):
         return payload
     if _is_about_all_calls(request):
+        # `consent_in` is False for a denial. Here that means that the payload has LangChain's own rejections already.
         if consent_in({"decisions": field_of(payload, "decisions")}) is False:
             return payload  # its rejections can have messages
         return {"decisions": [{"type": "reject"} for _ in request["action_requests"]]}

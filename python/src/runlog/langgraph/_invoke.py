@@ -97,7 +97,8 @@ async def invoke(
     old_chat = _old_chat_of(run, graph, config, from_checkpointer)
     _check_graph(graph, options)
     if has_messages(input) and not allow_untrusted_instructions:
-        input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
+        # The agent can have passed `run.messages`, which can have instructions that a frontend has sent.
+        input = {**input, "messages": without_untrusted(input["messages"])}
 
     # The name is numbered like that of a step, so the nth call of `invoke` has the same name on each host.
     name = run._execution.scopes.next_name("%invoke")

@@ -46,11 +46,15 @@ async def stopped_replies(
 def _replies_after_state(
     store: StateStore, conversation: Sequence[JsonObject], in_state: Sequence[Any]
 ) -> Iterator[_Reply]:
-    """Yields this graph's replies to the user, the newest first, back to the last message that the state has."""
+    """Yields this graph's replies to the user, the newest first, back to the last message that the state has.
+
+    Two kinds of text are no replies: one that its graph node has not saved in a message, such as a guardrail's output
+    (an *unsaved reply*), and one of a subgraph outside the chat, such as an agent inside a tool (a *worker*).
+    """
     last_reply_in_state = _last_reply(in_state)
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
-            return  # that input had all the replies that were missing before this message
+            return  # the graph has got this message as input, with all replies that were missing before it
         if message["role"] != "assistant" or is_unsaved_reply(message):
             continue
         if last_reply_in_state is not None and is_same_reply(message, last_reply_in_state):

@@ -24,8 +24,9 @@ from ._namespaces import node_names
 from ._state_lineage import GRAPH_STEP
 from ._state_store import StateStore
 
-# The prefix of the step names of all model calls. A model call inside a tool does not get the tool's prefix, because
-# the server would then treat the call as a step that has built on the tool's failure.
+# The prefix of the step names of all model calls. A model call inside a tool does not get the tool's prefix. For a
+# retry, the server checks whether a step has finished after a failure, and then keeps that failure as handled. A model
+# call must not count as such a step.
 _SCOPE = f"{GRAPH_STEP}:models#1/"
 _NODE_CHARS = 200  # how much of the node path a step name keeps
 _PREVIEW_CHARS = 2001  # one more than the server shows, so that it marks the cut
@@ -97,6 +98,7 @@ class UsageRecorder(BaseCallbackHandler):
         record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
         if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
             record["value"] = {"message": _preview_of(message)}
+        # The mark goes into the value of a successful call. A failed call has no value, so the record itself gets it.
         if call.mark and "value" in outcome:
             record["value"] = (record["value"] or {}) | call.mark
         else:

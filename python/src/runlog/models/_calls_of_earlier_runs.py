@@ -68,10 +68,15 @@ class EarlierCalls:
             return self._calls
 
     async def undecided_interrupt_about(self, call_id: str) -> str | None:
-        """For a tool call that has a result, returns the state of its newest interrupt. None if this run decides it."""
+        """Checks a tool call that the transcript has a result for, before its tool runs again.
+
+        If this run has no decision on the call's newest interrupt, it returns its state, such as "pending".
+        Otherwise, or if the call has no result or no interrupt, it returns None.
+        """
         ids_with_result = [message.get("toolCallId") for message in self._earlier_messages()]
         async with self._lock:
             interrupts = await self.interrupts.read([call_id]) if call_id in ids_with_result else []
+        # `read` returns all interrupts, the newest first. Only those about the given call have a `call_id`.
         newest_state = next((interrupt.state for interrupt in interrupts if interrupt.call_id), None)
         return newest_state if newest_state in UNDECIDED_STATES else None
 

@@ -22,7 +22,8 @@ def extras_in(body: JsonObject, request: JsonObject) -> Iterator[ReplyExtra]:
 
 
 def _executed_tools(message: JsonObject) -> Iterator[ReplyExtra]:
-    # A stream sends each tool twice, the second time with its output. Keep the last entry for each index.
+    # A stream sends each tool twice, the second time with its output. Keep the last entry for each index. An entry
+    # without an index gets a unique key, and so always stays.
     tools = {str(tool.get("index", id(tool))): tool for tool in objects_in(message.get("executed_tools"))}
     for tool in tools.values():
         name = str(tool.get("name") or tool.get("type"))

@@ -13,7 +13,7 @@ from .._api_types import JsonObject
 from .._errors import STEP_TIMEOUT, StepFailed, describe
 from ._request_recognition import ModelRequest
 
-_REFUSED = "model_refused"
+_REFUSED = "model_refused"  # the `code` of each ModelError, by which it is recognized in a step record
 _MAX_BODY = 8000  # characters. In UTF-8, they fit into the `message` of a record's cause
 _RETRY_DELAY = re.compile(r'"retryDelay":\s*"(\d+(?:\.\d+)?)s"')  # of Gemini
 _PERMANENT_ERROR = re.compile(
@@ -31,7 +31,7 @@ _STATUS_OF_ERROR = {  # by the `code` or `type` of an error inside a stream.
 
 
 class ModelError(Exception):
-    """An attempt to get a model's reply has failed. The `when` of a retry gets this.
+    """An attempt to get a model's reply has failed. The user's retry condition (the option `when`) gets this error.
 
     Its text is the body that the SDK gets after the last attempt.
     """
@@ -54,7 +54,7 @@ class SdkResponse(NamedTuple):
 
 
 def request_ids_in(headers: Mapping[str, str]) -> dict[str, str]:
-    """Returns the headers that are stored."""
+    """Returns the only headers that are stored: those with the provider's request id."""
     return {name: headers[name][:200] for name in ("request-id", "x-request-id") if name in headers}
 
 
@@ -92,12 +92,14 @@ def no_reply_error(request: ModelRequest, reason: str, *, status: int = 502, is_
 def response_for_error(error: Exception) -> SdkResponse:
     """Returns the response for a failed step. It is the same on each host.
 
-    An SDK would catch an exception, repeat the whole step, and in the end say only `Connection error`.
+    The failure is not raised: an SDK would catch the exception, repeat the whole step, and in the end say only
+    `Connection error`.
     """
     headers = {"content-type": "application/json", "x-should-retry": "false"}
     if not isinstance(error, StepFailed):
         status, body = 400, _error_body("runlog_error", describe(error))
     elif error.cause.code == _REFUSED and error.cause.status:
+        # `cause` is the stored form of a ModelError, and `__cause__` the exception object, which has the request ids.
         status, body = error.cause.status, error.cause.message
         headers |= getattr(error.__cause__, "headers", {})
         if not body.lstrip().startswith(("{", "[")):

@@ -79,7 +79,7 @@ def _text_in(part: Any) -> str:
 
 
 def _file_in(part: Any) -> JsonObject | None:
-    """Reads a file in any of the four formats."""
+    """Reads a file in the format of Chat Completions, the Responses API, Anthropic or Gemini."""
     if not isinstance(part, dict):
         return None
     match part.get("type"):
@@ -111,6 +111,7 @@ def _gemini_file_in(part: JsonObject) -> JsonObject | None:
 def _file(
     kind: str, mime_type: Any = None, *, data: Any = None, url: Any = None, id: Any = None, provider: str = "openai"
 ) -> JsonObject | None:
+    """Returns the AG-UI part for a file that is given by its base64 data, its URL, or its id at the provider."""
     if isinstance(url, str) and (head := _DATA_URL.match(url)):
         mime_type, data = head[1], url[head.end() :]
     known = {"mimeType": mime_type} if isinstance(mime_type, str) else {}

@@ -35,7 +35,8 @@ def replace_repeated_ids(
     """Changes the id of a tool call in the stored reply if the prompt or the reply already uses that id.
 
     A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
-    Nothing changes if the provider keeps the conversation, because it then needs its own ids.
+    Nothing changes if the provider keeps the conversation, because it then needs its own ids. Nor does a reply with
+    several choices change.
     """
     provider_keeps_conversation = any(map(request_body.get, ("previous_response_id", "conversation", "thread")))
     has_several_choices = request_body.get("n") not in (None, 1)
@@ -43,6 +44,7 @@ def replace_repeated_ids(
         return
     used_ids = [field.value for field in _id_fields_in(request_body.get("messages") or request_body.get("input"))]
     # The open tool calls of earlier runs can still get a result, so their ids are in use even if the prompt lacks them.
+    # The transcript adds a suffix such as `--2` to a reused id, and the provider knows the id without it.
     used_ids += [without_suffix(call.id) for call in earlier_calls]
     for index, field in enumerate(_id_fields_in(stored.get("body") or stored.get("frames"))):
         if field.value and field.value in used_ids:

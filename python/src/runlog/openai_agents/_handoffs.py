@@ -3,6 +3,10 @@
 A handoff runs the user's `on_handoff`, and returns the next agent. An agent object cannot be stored, so the step record
 has its name (`agent`), and a new host looks for that name among the handoff's possible targets. If the handoff has
 failed with a message for the model, the record has `declined` instead.
+
+An `Invocation` is the state of one call of the SDK's `Runner`. A tool can call `Runner` again, for an *inner agent*.
+Readers see only the top-level agent, and only its invocation has `delayed_events`, which publishes the tool results
+that no step has published.
 """
 
 import copy
@@ -29,7 +33,10 @@ class _Declined(Exception):
 def durable_handoff(
     invocation: Invocation, handoff: Handoff[Any, Any], copy_of: Callable[[Agent[Any]], Agent[Any]]
 ) -> Handoff[Any, Any]:
-    """Returns a copy of a handoff whose `on_handoff` runs once, and that leads to the copy of its agent."""
+    """Returns a copy of a handoff whose `on_handoff` runs once.
+
+    It leads to the durable copy of the next agent, which `copy_of` returns.
+    """
     targets = targets_of(handoff)
     # A fixed handoff was made by the SDK's `handoff(agent)`, and so has exactly one target.
     is_fixed = bool(agent_of_handoff(handoff))
@@ -37,7 +44,7 @@ def durable_handoff(
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
         call = _HandoffCall(handoff, describe_failure, context, arguments)
-        # An inner agent can outlive the tool that has started it. Its handoffs then run without a step, below.
+        # An inner agent can outlive the tool that has started it (its `caller`). Its handoffs then run without a step.
         if not invocation.caller.ended:
             await call.perform(invocation)
         agent = call.next_agent(targets, is_fixed=is_fixed)
@@ -46,7 +53,7 @@ def durable_handoff(
         return copy_of(agent)
 
     copied = copy.copy(handoff)
-    copied.on_invoke_handoff = invocation.own(invoke)
+    copied.on_invoke_handoff = invocation.own(invoke)  # `own` marks it, so that it is not wrapped again
     if describe_failure:
         copied.failure_error_function = lambda context, error: (
             str(error) if isinstance(error, _Declined) else describe_failure(context, error)
@@ -74,7 +81,8 @@ class _HandoffCall:
     async def perform(self, invocation: Invocation) -> None:
         """Runs or replays the handoff's step. It raises `_Declined` if the handoff has failed with a message."""
         tool_name = self._handoff.tool_name
-        # The SDK does not pass the id of the tool call, so look it up in the model's newest reply.
+        # The SDK does not pass the id of the tool call, so look it up in the model's newest reply. `id_of_step`
+        # shortens a long id, as the events do.
         call_id = invocation.id_of_step(next(call.call_id for call in invocation.calls if call.name == tool_name))
         text = await invocation.step(
             f"tool:{escape(call_id)}",
@@ -82,7 +90,7 @@ class _HandoffCall:
             label=tool_name,
             context=self._context.context,
             call_id=call_id if invocation.is_top_level else None,
-            recall=self._record.update,
+            recall=self._record.update,  # gets the record if an earlier host has stored it
         )
         if invocation.delayed_events:
             invocation.delayed_events.record_result(call_id)

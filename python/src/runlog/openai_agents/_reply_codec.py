@@ -57,7 +57,7 @@ def last_events(value: JsonObject) -> list[TResponseStreamEvent]:
 
 def usage_of(tokens: JsonObject) -> Usage:
     """Converts recorded tokens to the usage of one request."""
-    counts = Counter(tokens)
+    counts = Counter(tokens)  # a missing number counts as 0
     cached: Any = {"cached_tokens": counts["cachedInputTokens"], "cache_write_tokens": counts["cacheWriteInputTokens"]}
     return Usage(
         requests=1,

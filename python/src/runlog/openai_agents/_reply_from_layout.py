@@ -14,7 +14,10 @@ from ._reply_layout import TEXT_FIELDS, layout_in, own_metadata
 def items_of(
     message: JsonObject, reasoning: list[JsonObject], stored: Mapping[str, JsonObject]
 ) -> list[JsonObject] | None:
-    """Returns the items of a reply, or None if it has no layout that fits. A frontend can have changed the message."""
+    """Returns the items of a reply, or None if it has no layout that fits. A frontend can have changed the message.
+
+    `reasoning` has the reply's reasoning messages. `stored` has the items that only step records keep, by their ids.
+    """
     try:
         entries = layout_in(message)["items"]
         content = _UnusedContent(message, reasoning, stored)

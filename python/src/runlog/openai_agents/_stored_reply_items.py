@@ -1,7 +1,7 @@
 """Reads the items of earlier replies that the transcript lacks, such as compactions and calls of hosted tools.
 
-These items are only in the records of the model steps. The layout of a reply (see `_reply_layout`) has their ids, and
-names the run with those records.
+These items are only in the records of the model steps. A reply's *layout* is the list of its items, in its metadata
+(see `_reply_layout`). It has the ids of such items, and names the run with those records.
 """
 
 import asyncio
@@ -46,7 +46,8 @@ async def _items_of_run(execution: Execution, run_id: str, newest_reply: JsonObj
         return [*json.loads(cached)]
     items: list[JsonObject] = []
     for record in await _read_records(execution, run_id):
-        if record.get("step", "").rpartition("/")[2].startswith("model#"):
+        own_name = record.get("step", "").rpartition("/")[2]  # without the names of the steps around it
+        if own_name.startswith("model#"):
             match record.get("value"):
                 case {"model": _, "output": list(output)}:
                     items += [item for item in output if item.get("id")]
