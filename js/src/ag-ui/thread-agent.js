@@ -1,5 +1,7 @@
 // Lets AG-UI's client, and the frontends that are built on it, talk to a thread of runlog directly. ThreadAgent
 // replaces the HTTP request of an HttpAgent with `submit` and `connect`.
+//
+// A new run can have to wait for its turn in the thread's queue, for example while the agent replies to another tab.
 import { HttpAgent } from "@ag-ui/client";
 import { optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
@@ -15,7 +17,11 @@ const queuePollMs = 3000;
  * constructor.
  */
 export class ThreadAgent extends HttpAgent {
-  /** @type {string | undefined} */
+  /**
+   * The last run that this agent has loaded or followed. If `messages` lacks a turn up to that run, the user has
+   * removed it.
+   * @type {string | undefined}
+   */
   shownRunId;
   /**
    * The run of the last runAgent().
@@ -37,8 +43,8 @@ export class ThreadAgent extends HttpAgent {
     this.log = log;
     this.subscribe({
       onRunStartedEvent({ agent, event: { runId }, input }) {
-        // Clones share this subscriber, so it uses `agent` and not `this`. An empty thread only repeats the id of the
-        // input.
+        // Clones share this subscriber, so it uses `agent` and not `this`. For a thread without runs, the event has the
+        // id of the input, which names no real run.
         if (runId !== input.runId) Object.assign(agent, { shownRunId: runId });
       },
     });
@@ -77,6 +83,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
+   * Queues a user message without following its reply, also while the agent runs.
    * @param {Message} message
    * @param {Partial<RunAgentInput>} [input]
    */
@@ -87,19 +94,21 @@ export class ThreadAgent extends HttpAgent {
     );
   }
 
+  /** Cancels the run of the last runAgent() in the cluster, and stops reading its events. */
   abortRun() {
     this._asked
       ?.then(
         ({ runId }) => cancel(this, runId),
-        () => {},
+        () => {}, // runAgent() reports a failed submit
       )
-      .catch(console.error); // runAgent() reports a failed submit
+      .catch(console.error);
     super.abortRun();
   }
 }
 
 /**
- * Lets AG-UI check an input, and parse the response to it.
+ * Returns the events of the response from `respond`. A temporary HttpAgent gets `respond` as its `fetch`, so that
+ * AG-UI's own code checks the input and parses the response.
  * @param {HttpAgent} agent
  * @param {RunAgentInput} input
  * @param {() => Promise<Response>} respond
@@ -109,7 +118,7 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
 }
 
 /**
- * Resolves with a run when it is not in the queue of its thread.
+ * Waits until a run is no longer in the queue of its thread, and returns that run.
  * @param {PageClient} log
  * @param {string} threadId
  * @param {string} runId
@@ -120,10 +129,11 @@ async function waitForTurn(log, threadId, runId, signal) {
   const isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
   if (!queued?.some(isOwn)) return runs.find(isOwn);
   const over = new AbortController();
-  const forget = abortWith(signal, over);
+  const stopFollowingSignal = abortWith(signal, over);
   const read = () => log.run(runId, { signal: over.signal });
 
-  // Reads the run again whenever a run of the thread is queued, starts or ends. A queued run waits for "thread".
+  // Reads the run again whenever a run of the thread is queued, starts or ends. While the run is in the queue, its
+  // `wait.for` is "thread".
   async function watch() {
     for await (const { event } of log.follow(threadId, { after: cursor, signal: over.signal })) {
       if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
@@ -144,14 +154,15 @@ async function waitForTurn(log, threadId, runId, signal) {
   try {
     return await Promise.race([watch(), poll()]);
   } finally {
-    forget();
+    stopFollowingSignal();
     over.abort();
   }
 }
 
 /**
- * Returns the events of a run that has had no turn. The reply in progress belongs to another tab, so the client
- * does not join it. The client loses the user messages of the run, because its next request would send them again.
+ * Returns the events for a run that was cancelled while it was in the queue. The thread's reply in progress belongs to
+ * another tab, so this client does not follow it. The snapshot removes the run's user messages from the client, because
+ * its next request would otherwise send them again.
  * @param {PageClient} log
  * @param {RunAgentInput} input
  * @param {string} runId
@@ -170,7 +181,8 @@ async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
 }
 
 /**
- * Cancels a run of an agent. If the run has had no turn, the agent loses its user messages, as in `cancelledInQueue`.
+ * Cancels a run of an agent. If it was still in the queue, this removes its user messages from the agent, as
+ * `cancelledInQueue` does.
  * @param {ThreadAgent} agent
  * @param {string} runId
  */

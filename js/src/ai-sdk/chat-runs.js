@@ -10,7 +10,7 @@ import { tail } from "../cluster/tail.js";
 /**
  * Creates a run in the thread of the chat, and returns the id that it has in the cluster.
  * @param {Client} log
- * @param {ChatRequest} request
+ * @param {ChatRequest} request its `body` has the app's own fields, and `asking` a route handler's options for `ask`
  * @param {object} input
  * @param {AskOptions} options
  */
@@ -32,6 +32,7 @@ export async function ask(log, { chatId, body, asking, signal }, input, options)
  */
 export async function cancel(log, runId, signal) {
   await log.cancel(runId, { signal });
+  // A tail ends with its run, so read it to its end. The query leaves out the content of attachments.
   for await (const _ of tail(log._nodes, runId, { signal, query: conversationCacheOf(log._nodes).query }));
 }
 

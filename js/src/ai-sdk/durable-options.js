@@ -12,10 +12,10 @@ import { rejectUnrecordedOptions, checkNoRepeat } from "./invoke-argument-checks
 
 /**
  * Returns options of `streamText` with which each model call, tool call and repair is a step.
- * @param {AgentLoop} loop
- * @param {Steering} steering
+ * @param {AgentLoop} loop the state of this call of `invoke`, in which the SDK alternates between model and tools
+ * @param {Steering} steering inserts the messages that the user sends during a reply
  * @param {any} options
- * @param {string[]} noRepeat
+ * @param {string[]} noRepeat the names of the tools that must not run again after a crash
  * @param {ReturnType<typeof attachmentReplacer>} replaceRejected
  */
 export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
@@ -23,7 +23,9 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   checkNoRepeat(noRepeat, tools);
   loop.tools = tools;
-  loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined; // `prepareCall` can set them
+  // `invoke` has recorded already whether the SDK limits the time of single tools. But the hook `prepareCall` of an SDK
+  // agent can have added such a timeout since.
+  loop.limitsTools ||= (options.timeout?.toolMs ?? options.timeout?.tools) !== undefined;
   trackContexts(loop, options);
   // If an earlier run resumed the same interrupt, apply what its finished tools have changed in the context objects.
   loop.scope.restoreEarlier(loop.context);
@@ -37,13 +39,21 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
     tools: tools && Object.fromEntries(Object.entries(tools).map(wrapTool)),
     repairToolCall: repair,
     experimental_repairToolCall: repair,
-    async prepareStep(/** @type {any} */ step) {
-      checkApprovals(options, step);
-      if (loop.isIdle) return { model: silentModel(step.model) };
-      const messages = await steering.messagesFor(step);
-      const prepared = await prepareStep?.({ ...step, messages: await replaceRejected(messages, step.model) });
-      trackContexts(loop, step, prepared);
-      const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
+    // The SDK calls this hook before each model call, which is what it calls a step.
+    async prepareStep(/** @type {any} */ modelCall) {
+      checkApprovals(options, modelCall);
+      // The newest tool call still waits for its approval, and a reply would close it. So use a stub that says nothing.
+      if (loop.isIdle) return { model: silentModel(modelCall.model) };
+      const messages = await steering.messagesFor(modelCall);
+      // Replace rejected attachments before the program's hook sees them. The hook can choose other messages or another
+      // model, so that is done again below.
+      const prepared = await prepareStep?.({
+        ...modelCall,
+        messages: await replaceRejected(messages, modelCall.model),
+      });
+      trackContexts(loop, modelCall, prepared);
+      // In `modelCall`, the SDK has turned the name of a model into the model.
+      const model = prepared?.model ?? modelCall.model;
       if (typeof model === "string")
         throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
       return {
@@ -56,22 +66,23 @@ export function withSteps(loop, steering, options, noRepeat, replaceRejected) {
 }
 
 /**
- * Returns a function that replaces the attachments which a model has rejected with a short note. Each step can have
- * another model.
+ * Returns a function that replaces the attachments which a model has rejected with a short note. Each model call can
+ * have another model.
  * @param {Steps} steps
  * @param {() => Promise<{ messages: any[] }>} history
- * @param {Steering} steering
+ * @param {Steering} steering its `taken` has the messages that the user has sent during this reply
  * @returns {(prompt: any[], model: any) => Promise<any[]>}
  */
 export function attachmentReplacer(steps, history, { taken }) {
-  const rejected = new Map();
-  const originals = new WeakMap(); // undoes the notes of the previous model call, which the SDK keeps
+  const rejectedByModel = new Map();
+  // For each message with notes, the message without them. The SDK passes the notes of one model call on to the next.
+  const originals = new WeakMap();
   return async (given, { modelId }) => {
     const prompt = given.map((message) => originals.get(message) ?? message);
     if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
     const { messages } = await history();
-    if (!rejected.has(modelId)) rejected.set(modelId, await steps.rejected(messages, modelId));
-    const noted = withNotes(prompt, [...messages, ...taken], rejected.get(modelId));
+    if (!rejectedByModel.has(modelId)) rejectedByModel.set(modelId, await steps.rejected(messages, modelId));
+    const noted = withNotes(prompt, [...messages, ...taken], rejectedByModel.get(modelId));
     noted.forEach((message, at) => originals.set(message, prompt[at]));
     return noted;
   };

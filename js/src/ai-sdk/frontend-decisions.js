@@ -17,6 +17,7 @@ export function resumeOf({ interrupts }, parts) {
     .map(({ interruptId, runId, status }) => {
       const { approved, reason } = parts.findLast(({ approval }) => approval?.id === interruptId)?.approval ?? {};
       if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
+      // With `askedBy`, the decision counts only for this run's interrupt, even if a later run reuses the id.
       return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
     });
   return resume.length > 0 ? resume : undefined;
@@ -34,6 +35,7 @@ export const outputsIn = (shown, logged) =>
     const frontendParts = shown.findLast(({ id }) => id === logged.id)?.parts ?? [];
     const output = sameCall(frontendParts, part);
     const hasOutput = output?.state === "output-available" || output?.state === "output-error";
+    // The frontend's id can have another suffix (see `sameCall`), so the result gets the id of the log.
     return hasOutput ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
   });
 
@@ -58,7 +60,8 @@ export function withUnsentDecisions(messages, shown) {
 }
 
 /**
- * Returns the frontend's part for a call of the log.
+ * Returns the frontend's part for a call of the log. If a model has reused an id, the transcript adds a suffix such as
+ * `--2`, which the frontend's copy can lack. `findCall` ignores the suffix if no id is equal.
  * @param {any[]} parts of the frontend
  * @param {any} part of the log
  */

@@ -41,7 +41,7 @@ export const fingerprintOf = ({ role, parts }) => ({
  * @param {Fingerprint} current
  */
 export function differs(original, current) {
-  // An input or output that the baseline lacks matches any value.
+  // An input or output that the original lacks matches any value.
   const isKept = (/** @type {Fingerprint["calls"][number]} */ { id, input, output }) =>
     current.calls.some(
       (call) => call.id === id && (input ?? call.input) === call.input && (output ?? call.output) === call.output,
@@ -50,7 +50,8 @@ export function differs(original, current) {
 }
 
 /**
- * Applies a chunk to the parts of a reply, as the SDK does, but only to the fields that a fingerprint needs.
+ * Applies a chunk to the parts of a reply, as the SDK does, but only to the fields that a fingerprint needs. A step is
+ * one model call here. `reset-step` discards the parts of the last one.
  * @param {any[]} parts
  * @param {any} chunk
  */

@@ -20,8 +20,8 @@ import { toUIMessages, sourcedMessages } from "./to-ui-messages.js";
  * Returns the rows that the thread lacks, by their ids. A row does not count as missing if it is queued, is covered by
  * the newest summary, or is on another branch, which an edit has left behind.
  *
- * Nothing is missing in a deleted thread, or in one whose first run is deleted. But a deletion after all runs were
- * purged leaves no trace.
+ * If somebody has deleted the thread or its first run, no row counts as missing, so that the chat does not come back.
+ * That check cannot notice a deletion that came after retention had purged all runs.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {BranchRewrite} rewrite has the current branch as AG-UI messages (`branch`) and as UI messages (`logged`)
@@ -49,8 +49,8 @@ export async function missingRows(nodes, thread, rewrite, kept, rows) {
  */
 function rowsNotInBranchOrQueue(rows, logged, kept, thread) {
   const missing = new Map(rows.map((row) => [row?.id, row]));
-  // A first row that is a reply can have got the default id of a reply without a user message. If the rows begin in the
-  // middle of the chat, the log has that reply under its real id.
+  // A reply's id comes from the user message before it. If the rows begin with a reply, that row can have the fallback
+  // id "first-answer" (`replyIdOf()`). If they begin in the middle of the chat, the log has it under its real id.
   const beginsInMiddle = kept.length > 0 && !missing.has(kept[0].id);
   if (beginsInMiddle) missing.delete(replyIdOf());
   removeAll(missing, logged);
@@ -77,14 +77,18 @@ function removeAll(rowsById, messages) {
 async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const { branch } = rewrite;
   if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
-  // An edit loses the summaries of the runs that it replaces. So find the last run that stays.
+  // If the request edits a message, the chat continues on a new branch, without the summaries of the replaced runs.
+  // `branchPoint` names the last run that stays. It is undefined if nothing is replaced.
   const { branchPoint } = await rewrite.to(kept);
   const replacesAllRuns = branchPoint && "newBranch" in branchPoint;
   if (replacesAllRuns) return [];
-  // Only the summary that a model gets applies, and not one that an edit has copied.
+  // The branch can have several summaries, and some may be mere copies that an edit has made. Only the one that a model
+  // would get applies, so read the branch in that form.
   const forModel = await readBranch(nodes, thread, { runId: branchPoint?.parentRunId, summarized: true });
   const summary = forModel.messages.find(({ metadata }) => metadata?.[summaryType]);
   if (!summary) return [];
+  // The full branch has the summary as a message with the same id. Its `content.before` is the id of the first message
+  // that the summary does not cover.
   const { before: cutId } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
   return rowsBeforeCut(rows, branch, cutId);
 }

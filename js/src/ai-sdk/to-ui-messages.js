@@ -2,7 +2,8 @@
 // The SDK has one message for a whole reply, with parts that are grouped by model call. It calls such a group a step.
 //
 // A "mark" is the `metadata["ai-sdk"]` of a message or a call (event-metadata.js). It has the SDK's details, such as
-// the model call and the position of a part. Messages that other frameworks have written have no marks.
+// the model call and the position of a part. Messages that other frameworks have written have no marks. In stored names
+// and ids, "answer" means a reply.
 import { markOf } from "./event-metadata.js";
 import { replyIdOf, withReplyId } from "./reply-identity.js";
 import { CallOutcomes, closed } from "./tool-call-parts.js";
@@ -69,6 +70,7 @@ export function sourcedMessages(history) {
   const repliesByCallId = new Map();
   for (const message of messages) {
     if (["user", "system", "developer"].includes(message.role)) drafts.push(userDraft(message));
+    // `from` is the message itself or one of its tool calls, whichever has the mark of the part.
     for (const { from, part } of replyParts(message, calls)) {
       const reply = replyDraftFor(message, drafts);
       addPart(reply.steps, markOf(from), part);
@@ -101,8 +103,8 @@ function userDraft(message) {
 }
 
 /**
- * Returns the reply that gets the parts of a message. It adds a new one if the last draft is no reply, or if the
- * message was copied or imported from another reply.
+ * Returns the reply that gets the parts of a message. It adds a new one if the last draft is no reply, or if the mark
+ * names another reply. A mark names its reply (`answer`) if the message was imported, or copied to a new branch.
  * @param {any} message
  * @param {Draft[]} drafts
  */

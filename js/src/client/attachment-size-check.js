@@ -3,7 +3,10 @@ import { RunlogError } from "../errors.js";
 
 /** @typedef {{ name: string, base64: string }} Attachment */
 
-/** The size limit of an event. An input is a part of the first event of its run. */
+/**
+ * The size limit of an event. An input is a part of the first event of its run. That leaves about 12 MB for files,
+ * because base64 adds a third.
+ */
 export const inputLimit = 16 << 20;
 
 /**

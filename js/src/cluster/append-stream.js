@@ -15,7 +15,7 @@ const maxProbeDelayMs = 120;
 /** How long a client opens no stream after one that was too slow. That may only have been due to load. */
 const pauseAfterSlowMs = 5000;
 /** How long a client opens no stream after one that got no response. */
-const pauseAfterRejectionMs = 60_000;
+const pauseAfterSilenceMs = 60_000;
 /** A stream without appends ends after this time. */
 const idleMs = 2000;
 /** If an append has no response after this time, the stream counts as broken. */
@@ -41,8 +41,8 @@ export class AppendStream {
   #usedAt = performance.now();
   #singleMs;
   /**
-   * When the last probe was sent. The first probe also waits for the connection, so its time says nothing. It keeps the
-   * initial -Infinity, and so never passes. That value therefore also means that no echo has come.
+   * When the last measured probe was sent. The first probe is not measured, because it also waits for the connection.
+   * So this is -Infinity until the first echo, and that echo cannot pass.
    */
   #probedAt = -Infinity;
   /** Whether the stream has passed its probe. */
@@ -100,7 +100,7 @@ export class AppendStream {
       method: "POST",
       headers: { "Content-Type": "application/x-ndjson" },
       upload,
-      // One attempt without retries: if the stream fails, its appends are sent as single requests.
+      // One attempt (`once`), and no error is retried (`repeat`). If the stream fails, its appends are sent singly.
       once: true,
       signal: this.#stop.signal,
       repeat: () => false,
@@ -115,7 +115,7 @@ export class AppendStream {
     // A stream that has worked can be replaced at once.
     if (this.#works) return 0;
     const hasResponded = this.#probedAt !== -Infinity;
-    return hasResponded ? pauseAfterSlowMs : pauseAfterRejectionMs;
+    return hasResponded ? pauseAfterSlowMs : pauseAfterSilenceMs;
   }
 
   /**

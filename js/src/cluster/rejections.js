@@ -1,5 +1,7 @@
 // Finds the outcome of a write that a proxy has rejected, for example as too large. The proxy knows nothing about
 // earlier attempts of that write. Only a node can say whether one of them was carried out.
+//
+// Each append has a "producer number", a sequence number by which a node recognizes a retry.
 import { RunlogError, hasCode } from "../errors.js";
 /** @import { Child } from "../steps/child-calls.js" */
 
@@ -19,8 +21,8 @@ const impossibleTail = String(Number.MAX_SAFE_INTEGER);
 const fence = '[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]';
 
 /**
- * The error of a rejected `call` whose outcome is unknown: an earlier attempt can still create its child. Only the end
- * of the run prevents that, so its step must not fail.
+ * The error of a rejected `run.call`, which starts a child run, if its outcome is unknown: an earlier attempt can still
+ * create the child. Only the end of the run prevents that, so its step must not fail.
  */
 export class CallInDoubt extends RunlogError {}
 
@@ -65,7 +67,7 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
     post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": impossibleTail } }).catch(
       (error) => {
         if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
-        // Nothing can come before RUN_STARTED.
+        // The fence is invalid as the first event of a run, which must be RUN_STARTED. So the outcome stays unknown.
         throw hasCode(error, "invalid_event") ? unknownOutcomeError(rejection) : error;
       },
     );

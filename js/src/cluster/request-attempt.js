@@ -1,5 +1,7 @@
-// A request is sent to one node after another, and each such try is an attempt. An `Attempt` has the timeouts of one
-// try, and aborts it. Other copies of this package use these objects, so their properties keep their names.
+// `Nodes.send` (nodes.js) tries a request at one node after another, and each such try is an attempt. An `Attempt` has
+// the timeouts of one try, and aborts it.
+//
+// A program can load several versions of this package, which share these objects. So their properties keep their names.
 import { onAbort } from "../platform/abort-signals.js";
 /** @import { HttpResponse } from "./nodejs-http.js" */
 
@@ -10,14 +12,14 @@ const releasedError = new Error("the stream is no longer needed");
 /** One request to one node. It ends when the caller's signal aborts, or when no response comes in time. */
 export class Attempt {
   /**
-   * Only `fetch` needs one.
+   * The controller of `signal`, created at its first use. A request through Node.js's `http` uses `onAbort` instead.
    * @type {AbortController | undefined}
    */
   #controller;
   /** @type {{ why: unknown } | undefined} */
   #aborted;
   /**
-   * Ends the request.
+   * The code that sends the request can set this function, which must then end the request.
    * @type {((why: unknown) => void) | undefined}
    */
   onAbort;
@@ -27,10 +29,11 @@ export class Attempt {
   #stopListening;
 
   /**
-   * @param {AbortSignal | undefined} caller
-   * @param {number} ms
-   * @param {number} at the index of its address
-   * @param {boolean | undefined} polls
+   * @param {AbortSignal | undefined} caller the signal of the whole request
+   * @param {number} ms the time within which the response must begin
+   * @param {number} at the index of the node in the client's list of addresses
+   * @param {boolean | undefined} polls whether this is a long poll, which would notice a dead node only late. `send`
+   *   aborts it when another request gets no response from that node
    */
   constructor(caller, ms, at, polls) {
     this.at = at;

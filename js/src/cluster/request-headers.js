@@ -30,9 +30,9 @@ export function buildRequest(path, { method, body, upload, headers, sendsClock }
 }
 
 /**
- * Repeats the path in a header, because some proxies decode the "/" inside an id. A browser does this only if the
- * address has a path, which shows that it is a proxy. The header costs a browser a CORS preflight, and older nodes may
- * not allow it.
+ * Repeats the path in a header, because some proxies decode the "/" inside an id. The header costs a browser a CORS
+ * preflight, and older nodes may not allow it. So a browser sends it only if `base`, the address of the node, has a
+ * path, as in https://example.com/runlog. That shows that a proxy is in between.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
@@ -43,8 +43,9 @@ export function addPathHeader(headers, base, path) {
 }
 
 /**
- * Adds the package's level to a request, and returns the request's path. A web page on another origin uses a query
- * parameter, because a header costs it a CORS preflight, and older nodes and proxies may not allow it.
+ * Adds the package's level to a request, and returns the request's path. A level is a version of the cluster's rules.
+ * A web page on another origin uses a query parameter, because a header costs it a CORS preflight, and older nodes and
+ * proxies may not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path

@@ -137,14 +137,15 @@ export class Tenant {
         ...event,
         value: { ...event.value, runIds: event.value.runIds.map((/** @type {string} */ id) => this.inProgram(id)) },
       };
+    // The event `runlog.taken` names a queued run whose messages this run has taken over.
     if (isTaken(event)) return { ...event, value: this.received(event.value) };
     return isAboutRun(event) ? this.received(event) : event;
   }
 
   /**
    * Returns an id for a run that the program does not name, or undefined if the cluster should choose one. A node with
-   * access control gives the run the tenant of its thread, and a ticket for a thread may not name runs. A node without
-   * access control gives the run no tenant, so the client must choose the id.
+   * access control gives the run the tenant of its thread, and a credential for one thread may not name runs. A node
+   * without access control gives the run no tenant, so the client must choose the id.
    * @param {string | undefined} threadId
    * @param {string} key the same key gives the same id
    * @param {AbortSignal} [signal]
@@ -152,6 +153,7 @@ export class Tenant {
    */
   async newRun(threadId, key, signal) {
     if (this.prefix === "") return undefined;
+    // `grantsOf` returns undefined if the cluster has no access control.
     if (threadId !== undefined && (await grantsOf(this.#nodes, { signal }))) return undefined;
     return this.inCluster(key);
   }

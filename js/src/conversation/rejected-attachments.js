@@ -3,8 +3,8 @@
 // that the next prompt must leave out. rejected-attachment-detection.js has the rules. The Python package does the
 // same.
 //
-// The error of an agent's own step counts for all models. It must name an attachment, and have the status 400, 413, 415
-// or 422.
+// An agent can also call a model in code that runlog does not know as a model step. An error of such code counts for
+// all models, but only if it names an attachment, and has the status 400, 413, 415 or 422.
 import { hasSummary } from "../events.js";
 import { writerOf } from "./earlier-turn-records.js";
 import { AttachmentVerdicts } from "./rejected-attachment-detection.js";
@@ -31,6 +31,7 @@ const modelStep = /(^|\/)model[#:][^/]*$/;
 export async function readRejected({ earlierRecords, runId }, messages, model) {
   const newest = messages.findLastIndex(({ role }) => role === "user");
   const verdicts = new AttachmentVerdicts(messages);
+  // `verdicts.files` has an entry for each attachment. The rules give it a `rejection` if it must be left out.
   for (let messageIndex = 0; messageIndex < newest; messageIndex++) {
     for (const part of attachmentsOf(messages[messageIndex])) {
       verdicts.files.push({ messageIndex, part, name: await attachmentNameOf(part), failures: 0 });
@@ -72,15 +73,19 @@ async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
   for (const runId of runIds.reverse()) {
     const allCalls = await callsOf(earlier, runId);
     const calls = allCalls.filter((call) => countsFor(model, call));
+    // `end` is the index of the run's last message. The run can have sent only the attachments up to there.
     let end = lastReplyIndexes.get(runId) ?? notFound;
-    // A failed run can end after its last reply: an attachment can have come from the inbox after that reply.
+    // The last reply may not be the last message. The run can have taken a user message from its inbox after that
+    // reply, and the model can have rejected an attachment of it.
     if (end === notFound || !calls.every(hasReply)) {
       const lastId = await lastMessageIdOf(earlier, runId);
       const lastIndex = messages.findLastIndex(({ id }) => id === lastId);
       end = Math.max(end, lastIndex);
     }
     if (end === notFound && hasSummary(messages)) break; // the summary covers this run and the older ones
-    if (end === notFound || end >= newest) continue; // a retry gets the prompt of the run that has failed
+    // Skip a run without messages. Also skip a run of the newest user message: the current run is then its retry, and
+    // must get the same prompt.
+    if (end === notFound || end >= newest) continue;
     const run = { allCalls, calls, end };
     runs.unshift(run);
     if (makesOlderRunsIrrelevant(run, verdicts.files)) break;
@@ -151,22 +156,25 @@ async function readCalls(earlier, runId) {
   const calls = [];
   /** The failures of other steps and of the agent, whose code may have called a model. */
   const otherFailures = [];
-  let hasFailed = false;
+  let hasRunFailed = false;
   for await (const record of earlier.of(runId)) {
-    hasFailed ||= "failure" in record;
+    hasRunFailed ||= "failure" in record; // such a record has the exception of the agent itself
     const cause = record.failure ?? record.cause;
     if (modelStep.test(record.step)) calls.push(callOf(record));
     else if (cause) otherFailures.push({ ...callOf({ error: "", cause }), isOther: true });
   }
-  if (!hasFailed) exemptRepliedModels(calls);
+  if (!hasRunFailed) exemptRepliedModels(calls);
   // If no model step has failed, the agent's own code may have called a model.
   if (calls.every(hasReply)) calls.push(...otherFailures.filter(clearlyBlamesAttachment));
   return calls.filter(({ isAnswered, blames }) => isAnswered || blames);
 }
 
 /**
- * A call counts for the called model (`models[0]`), and for the models whose history it got. This removes those of the
- * latter that have replied in the same run, so that they keep their attachments.
+ * Keeps the calls of other models from counting for a model that has replied in the same run.
+ *
+ * A call counts for the called model (`models[0]`), and for each other model for which its prompt was built. For
+ * example, a run builds a prompt for A, gets a reply from A, and also sends the prompt to B, which rejects it. A must
+ * keep the attachments. So the `models` of the second call change from [B, A] to [B].
  * @param {Call[]} calls
  */
 function exemptRepliedModels(calls) {

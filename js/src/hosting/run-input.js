@@ -11,7 +11,8 @@ const whyUnknown = "the run that began this work is deleted, this credential may
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {Json} input what the run was created with
- * @param {boolean} [declared] whether the type of the agent's input promises the fields of the first one
+ * @param {boolean} [declared] whether the agent has an input type from `defineAgent`. It then relies on the fields of
+ *   that type, so the input of a resuming run also gets the fields of the first input
  * @returns {Promise<object>}
  */
 export async function inputsOf(nodes, { runId, signal }, input, declared) {

@@ -1,5 +1,7 @@
 // A host gets its runs with claims: long polls that return ready runs with their leases. Each claim has an idempotency
 // key. A retry with that key ends the claim's wait and returns the same runs, so none is lost with a response.
+//
+// In the options of a request, `attemptMs` is the timeout at one node, and `patienceMs` that of all attempts together.
 import { explainClaimError } from "../cluster/access.js";
 import { claimsLevel, lifetimesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/api-paths.js";
@@ -11,7 +13,8 @@ import { Clock } from "./clock.js";
 /**
  * @typedef {Pick<RunDetails, "runId" | "threadId" | "epoch" | "tail" | "takeoverMs"> & Partial<RunDetails> & Granted}
  *   Claimed a run whose lease a claim has given to this process
- * @typedef {Object} Granted
+ *
+ * @typedef {Object} Granted what a claimed run has beside the run's own fields
  * @property {Clock} clock
  * @property {string} instance names the call of `serve`
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
@@ -22,8 +25,10 @@ import { Clock } from "./clock.js";
  * @property {Json[]} [messages] is absent in the same cases, and if the conversation is long
  * @property {Json} [metadata] is absent in the same cases. An older node never sends it
  * @property {string[]} [runIds] of the branch of `messages`, if the node names them
+ *
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number
  *   }} Wanted the fields that all claims of one `serve` have
+ *
  * @typedef {{ runId: string, epoch: number }} Lease
  */
 
@@ -69,7 +74,7 @@ export class Claims {
    * @param {Level} level
    * @param {Wanted} wanted
    * @param {(lease: Lease) => boolean} worksUnder whether this host still works under a lease
-   * @param {number} [aboveChars] of the option `summarize`
+   * @param {number} [aboveChars] from the option `summarize`: the length above which a conversation is summarized
    */
   constructor(nodes, level, wanted, worksUnder, aboveChars) {
     this.#worksUnder = worksUnder;
@@ -179,7 +184,8 @@ export class Claims {
   }
 
   /**
-   * Retries a claim, which ends its wait. It returns the claim's runs, or none if it fails.
+   * Retries a claim, which ends its wait. It returns the claim's runs, or none if it fails. It sends `max: 0`, so that
+   * it takes no further runs.
    * @param {string} key
    */
   #retry(key) {

@@ -1,6 +1,9 @@
 // A process may write to a run only while it has the run's lease. This file acquires leases for a client, and hands
 // them to a renewer. If somebody else holds the run, it waits. Another client of the same process can pass a run on
 // directly.
+//
+// A serverless platform can end the incoming request that works on a run, without any notice. The run is then an
+// "orphan": this process still lists it, but nothing works on it.
 import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause, settlesWithin } from "../platform/timers.js";
@@ -15,8 +18,9 @@ import { heldRunOfClaim, requestLease } from "./held-run-creation.js";
 /**
  * @typedef {RecordOptions & { retries?: boolean }} Wanted the run to acquire. `retries`: the caller can continue a
  *   failed run
- * @typedef {"idle" | "claimed" | "written"} Use what the process does with a run: nothing, hold it as a lock, or write
- *   to it
+ *
+ * @typedef {"idle" | "claimed" | "written"} Use what the process does with a run: nothing ("idle"), hold it as a lock
+ *   ("claimed", which is unrelated to the claims of `serve`), or write to it ("written")
  */
 
 /** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
@@ -76,7 +80,10 @@ export class Leases {
     return [...processHeldRuns].filter((heldRun) => heldRun.keeper === this);
   }
 
-  /** Returns the renewer for the runs that the caller will acquire. In a Cloudflare Worker, each call creates one. */
+  /**
+   * Returns the renewer for the runs that the caller will acquire. Usually all runs share one. In a Cloudflare Worker,
+   * timers end with their incoming request, so each call creates a new renewer, and first drops the orphans.
+   */
   upkeep() {
     if (this.#sharedRenewer) return this.#sharedRenewer;
     for (const heldRun of this.kept) dropIfOrphan(heldRun);
@@ -91,7 +98,7 @@ export class Leases {
   }
 
   /**
-   * Reports whether a run is an orphan: a serverless platform has ended the incoming request that worked on it.
+   * Reports whether a run is an orphan.
    * @param {HeldRun} heldRun
    */
   isOrphan(heldRun) {
@@ -227,9 +234,9 @@ export class Leases {
    */
   #adoptLease(heldRun, use, renewer) {
     heldRun.use = use;
-    // `keeper` is the `Leases` that has renewed the run so far. If the keeper or the renewer changes, the old renewer
-    // must stop watching the run.
+    // `keeper` is the `Leases` that has renewed the run so far. `shared` says that several clients have used it.
     heldRun.shared ||= heldRun.keeper !== undefined && heldRun.keeper !== this;
+    // If the keeper or the renewer changes, the old renewer must stop watching the run.
     if (heldRun.keeper !== this || this.#renewers.get(heldRun) !== renewer) keeperOf(heldRun)?.dropped?.(heldRun);
     heldRun.keeper = this;
     processHeldRuns.add(heldRun);

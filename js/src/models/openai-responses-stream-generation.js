@@ -32,7 +32,10 @@ const streamedTexts = new Map([
   ["summary_text", { field: "text", eventName: "reasoning_summary_text" }],
 ]);
 
-/** @param {Json[]} frames as they are stored */
+/**
+ * Yields all events of a stream.
+ * @param {Json[]} frames the stored events of the stream. For this API, only the last event is stored
+ */
 export function* generateStream([lastEvent]) {
   const { response } = lastEvent;
   const begun = { ...response, status: "in_progress", output: [], usage: null, incomplete_details: null };

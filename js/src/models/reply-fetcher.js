@@ -1,6 +1,7 @@
 // The work inside the step of a model call. Each attempt sends the request to the provider, writes the reply into the
 // conversation while it arrives, and returns the value for the step record. A failed attempt throws a ModelError, which
-// the step retries or stores. "The library" is the provider's SDK that has called `fetch`.
+// the step retries or stores. "The library" is the provider's SDK that has called `fetch`. A "silent" model call stays
+// out of the conversation. reply-record.js describes the fields of the stored reply.
 import { markOf } from "../conversation/attachment-names.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
@@ -21,7 +22,8 @@ import { pairingOf } from "./tool-result-pairing.js";
 
 export class ReplyFetcher {
   /**
-   * The reply, if this host has fetched it. Unlike in the step record, its long texts are never references.
+   * The reply, if this host has fetched it. It has all its texts. In the step record, a long text can be replaced by a
+   * reference to the event that has the same text.
    * @type {Reply | undefined}
    */
   liveReply;
@@ -48,7 +50,8 @@ export class ReplyFetcher {
       [attempt.step.signal, library.abortController.signal],
       settings.timeoutMs,
     );
-    // A retry emits these results again. That is harmless, because the log drops a second result of a tool call.
+    // The request can have results for the provider's built-in tools, which the conversation needs, too. A retry emits
+    // them again. That is harmless, because the log drops a second result of a tool call.
     for (const result of await builtInResults(steps, request.body)) steps.stream(result);
     const hasPrompt = !request.retrieves; // a poll for a background response has none
     // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
@@ -61,7 +64,9 @@ export class ReplyFetcher {
       if (!response.ok) throw await errorOfResponse(response);
       const reply = await this.#readResponse(attempt, response, digests);
       const headers = library.streamHeaders ?? reply.headers;
+      // Anthropic's thinking is valid only with the same system prompt and tools. `signedWith` stores their hash.
       this.liveReply = asStored({ ...reply, headers, signedWith: digests.setup, ...attempt.mark });
+      // `fitted` replaces long texts with references if the step record would be too large for an append.
       return attempt.fitted(this.liveReply);
     } catch (error) {
       throw this.#failureFor(signal.aborted ? signal.reason : error);
@@ -94,6 +99,7 @@ export class ReplyFetcher {
     const { steps, scope, request, isSilent } = this.#context;
     const { model } = request;
     const liveEvents = isSilent ? undefined : new LiveEvents(attempt);
+    // A new tool call must not get the id of a call without a result, or it would replace that call in the transcript.
     const takenIds = isSilent ? undefined : pairingOf(steps).callsWithoutResult;
     const reply = await readReply(request, response, attempt.step, liveEvents, takenIds, () => earlierCallsOf(steps));
     this.#throwIfStreamIsMissing(reply);
@@ -108,12 +114,14 @@ export class ReplyFetcher {
     }
     if (!liveEvents) return reply;
 
-    // The texts have been streamed already. Emit the rest of the reply.
+    // The texts have been streamed already. Emit the rest: the tool calls, and the extras, such as sources and files.
     const callIds = calls.map(({ id }) => id);
     const extras = emitExtras({ steps, attempt, liveEvents }, request, body, callIds);
     liveEvents.emitToolCalls(calls);
     if (request.format === anthropic)
       liveEvents.addThinkingMetadata(await thinkingMetadataOf(scope, request.body, body));
+    // `askedAt` is the hash of this request's tool results. A later request with the same hash is only a retry, and so
+    // has no results for the calls of this reply.
     const askedAt = calls.length > 0 ? digests.results : undefined;
     return { ...reply, ...extras, model, messageId: attempt.id, askedAt };
   }

@@ -27,19 +27,21 @@ const boundRuns = new WeakSet();
 
 /**
  * Returns the marks for a run or a step. A mark is the token that identifies a run and a scope in the async context.
- * The list has one mark, or none for the stand-in step that a durable tool gets outside all runs.
+ * The list has one mark, with one exception. A durable tool that is called outside all runs gets a dummy as its step,
+ * which has none.
  * @param {string} what the name of the argument, for the error
  * @param {any} owner
  */
 export function marksOf(what, owner) {
   if (owner?.[markSymbol] === undefined)
     throw optionError(what, "the run that the agent gets, or the step that its function gets", typeof owner);
-  // The stand-in step has null as its mark.
+  // The dummy step has null as its mark.
   return owner[markSymbol] ? [owner[markSymbol]] : [];
 }
 
 /**
- * Returns a function that always runs with these marks, whatever the async context of its caller is.
+ * Returns a function that always runs with these marks, whatever the async context of its caller is. Inside it,
+ * `isBound()` is true, because its context has `job: "bound"`.
  * @type {<F extends (...args: any[]) => any>(marks: import("../runtime/async-context.js").Mark[], fn: F) => F}
  */
 export function bindToMarks(marks, fn) {
@@ -48,7 +50,11 @@ export function bindToMarks(marks, fn) {
   return withContext({ marks, job: "bound" }, fn);
 }
 
-/** @type {<F extends (...args: any[]) => any>(fn: F, owner?: unknown) => F} */
+/**
+ * Returns a function that always belongs to `owner`, which is a run or a step. Without `owner`, it belongs to the run
+ * and the scope in which `bindToRun` is called.
+ * @type {<F extends (...args: any[]) => any>(fn: F, owner?: unknown) => F}
+ */
 export function bindToRun(fn, owner) {
   if (typeof fn !== "function") throw optionError("the first argument of bindToRun", "a function", typeof fn);
   if (/Generator/.test(fn.constructor.name))
@@ -82,12 +88,13 @@ export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|exec
 
 /**
  * Warns if a call takes its run from the async context while another agent is working that has not bound its run. The
- * call could then belong to that agent. `remains` is the object that stands for a run in its marks.
+ * call could then belong to that agent.
  * @param {Caller | undefined} caller
  */
 export function warnIfUnbound(caller) {
   if (isBound()) return;
-  // This call is unbound, so its run no longer counts as one that binds all its calls.
+  // This call is unbound, so its run no longer counts as one that binds all its calls. `steps.remains` is the handle of
+  // a run: the same object as the `run` of its marks, and so the entry in `boundRuns`.
   if (caller) boundRuns.delete(caller.steps.remains);
   // `workingAgents` has the steps of each agent that is running in this process.
   for (const other of workingAgents.keys()) {

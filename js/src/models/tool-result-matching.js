@@ -1,7 +1,8 @@
 // Finds the tool call to which a tool result in a request to a model belongs. The id is not enough, because providers
 // repeat ids or give none, and libraries invent and drop them. So the name and the arguments count, too.
 //
-// A "silent" model call is one that stays out of the conversation. So do its tool calls.
+// A "silent" model call is one that stays out of the conversation. So do its tool calls. "The library" is the
+// provider's SDK that sends the requests.
 import { asSent } from "../conversation/call-ids.js";
 import { nameAndArgsOf } from "./tool-results-in-requests.js";
 /** @import { SentResult } from "./tool-results-in-requests.js" */
@@ -12,16 +13,16 @@ import { nameAndArgsOf } from "./tool-results-in-requests.js";
  * @property {string} [sentId] the id that the library knows
  * @property {string} name
  * @property {string} nameAndArgs as canonical JSON
- * @property {string} [replyId] the message id of its reply. It is missing for a silent reply, and empty for an earlier
- *   run
- * @property {string} [resultsDigest] of the tool results in the request whose reply has this call
+ * @property {string} [replyId] the message id of the reply that has this call. It is missing if that reply is silent,
+ *   and "" if it belongs to an earlier run
+ * @property {string} [resultsDigest] the hash of the tool results in the request whose reply has this call
  * @property {import("./calls-of-earlier-runs.js").EarlierCall} [earlier] set for a call of an earlier run
  * @property {boolean} [hasResult] whether its result is stored, by an earlier host or from a request
- * @property {boolean} [isDelivered] whether the library has got it on this host
- * @property {boolean} [isPaired] whether a request has had its result
+ * @property {boolean} [isDelivered] whether the library has got this call on this host
+ * @property {boolean} [isPaired] whether the result of this call has been found in a request
  *
- * @typedef {Object} Sender the request that has a result
- * @property {string} [resultsDigest] of its tool results
+ * @typedef {Object} Sender describes the request that carries a result
+ * @property {string} [resultsDigest] the hash of its tool results
  * @property {boolean} isSilent
  *
  * @typedef {Object} Likeness compares a call to one result
@@ -44,6 +45,7 @@ export function findCallOfResult(calls, sent, loggedId, sender) {
     hasSameId: (call) => hasId(call, sent.id, loggedId),
     hasSameArgs: (call) => call.nameAndArgs === nameAndArgs,
   };
+  // A result `isNewest` if no reply of the model follows it in the request.
   return sent.isNewest
     ? findCallOfNewResult(calls, sent, likeness, sender)
     : findCallOfOldResult(calls, sent, likeness);
@@ -74,7 +76,8 @@ function findCallOfNewResult(calls, sent, { hasSameId, hasSameArgs }, sender) {
   candidates = preferring(candidates, hasSameArgs);
   candidates = preferring(candidates, (call) => isSilentCall(call) === sender.isSilent);
   candidates = candidates.filter((call) => !call.isPaired && !retriesRequestOf(call, sender));
-  candidates = preferring(candidates, (call) => call.isDelivered === true); // to those of steps that this host skipped
+  // The library cannot have run the calls of a model step that this host has skipped.
+  candidates = preferring(candidates, (call) => call.isDelivered === true);
   const [first] = candidates;
   return candidates.every(({ replyId }) => replyId === first.replyId) ? first : undefined;
 }

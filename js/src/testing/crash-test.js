@@ -1,5 +1,5 @@
-// `crashTest` runs an agent twice without a crash, and then once for each point at which its host can die. Each of
-// these trials must end like the first one.
+// `crashTest` runs an agent twice without a crash, and then once for each *point* at which its host can die, such as
+// before or after a step. Each of these executions is a *trial*, and must end like the first one.
 import { isDeepStrictEqual } from "node:util";
 import { checkSummarize } from "../hosting/summarize-option.js";
 import { checkCount, checkDuration, optionError } from "../options/value-checks.js";
@@ -11,8 +11,8 @@ import { Trial } from "./trial.js";
 
 /**
  * @typedef {{ trial: Trial, report: import("./trial-report.js").Report }} Outcome
- * @typedef {(diesAt?: (point: Point) => boolean) => Promise<Outcome>} Run runs one trial to its end. Its first host
- *   dies at the point for which `diesAt` returns true
+ * @typedef {(diesAt?: (point: Point) => boolean) => Promise<Outcome>} RunTrial runs one trial to its end. Its first
+ *   host dies at the point for which `diesAt` returns true
  */
 
 const optionNames = [
@@ -56,16 +56,17 @@ export async function crashTest(create, options = {}) {
   checkDuration("timeoutMs", timeoutMs);
 
   const cluster = await testCluster();
+  // Advancing the cluster's clock by 0 only reads its time.
   const scheduler = new TrialScheduler(cluster.url, await advanceClock(cluster.url, 0), timeoutMs);
-  /** @type {Run} */
-  const run = async (diesAt) => {
+  /** @type {RunTrial} */
+  const runTrial = async (diesAt) => {
     const trial = new Trial(cluster.url, { ...options, create }, diesAt);
     const ending = await scheduler.run(trial);
     if (ending.obstacle !== undefined) throw new Error(`The run does not end${afterCrash(trial)}.\n${ending.obstacle}`);
     return { trial, report: ending.report };
   };
   try {
-    return await tryPoints(run, concurrency, status);
+    return await tryPoints(runTrial, concurrency, status);
   } finally {
     await cluster.stop();
   }
@@ -73,15 +74,16 @@ export async function crashTest(create, options = {}) {
 
 /**
  * Runs all trials, and throws at the first difference.
- * @param {Run} run
+ * @param {RunTrial} runTrial
  * @param {number} concurrency
  * @param {string | undefined} status
  */
-async function tryPoints(run, concurrency, status) {
-  const first = await run();
+async function tryPoints(runTrial, concurrency, status) {
+  const first = await runTrial();
   checkStatus(first.report, status);
-  const second = await run();
+  const second = await runTrial();
   checkUsesSteps(first.trial);
+  // The last argument says that no effect has its idempotency keys compared, because they may be random.
   const nondeterminism = differenceOf(second.report, first.report, "in the first run", () => false);
   if (nondeterminism) throw nondeterminismError(nondeterminism);
   warnOfFailedRun(first.report, status);
@@ -89,11 +91,13 @@ async function tryPoints(run, concurrency, status) {
   // The idempotency keys of an effect are compared only if both trials without a crash have the same ones.
   const hasFixedKeys = (/** @type {string} */ name) =>
     isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
-  const newPointNamer = pointNamerOf(first.trial.hosts.points, second.trial.hosts.points);
+  const newPointNamer = pointNamerFactory(first.trial.hosts.points, second.trial.hosts.points);
+  const pointNames = first.trial.hosts.points.map(newPointNamer());
   let points = 0;
-  await forEachConcurrently(first.trial.hosts.points.map(newPointNamer()), concurrency, async (wanted) => {
-    const identify = newPointNamer();
-    const { trial, report } = await run((point) => identify(point) === wanted);
+  await forEachConcurrently(pointNames, concurrency, async (crashPointName) => {
+    const nameOf = newPointNamer();
+    const { trial, report } = await runTrial((point) => nameOf(point) === crashPointName);
+    // `crash` is undefined if this trial has never reached the point.
     const { crash } = trial.hosts;
     const difference = differenceOf(report, first.report, crash ? "without a crash" : "in the first run", hasFixedKeys);
     if (difference && !crash) throw nondeterminismError(difference);
@@ -117,7 +121,10 @@ function checkStatus({ last }, status) {
   );
 }
 
-/** @param {Trial} trial */
+/**
+ * Throws if a trial had no point for a crash. `seen` has the error of each run's agent, which may be the reason.
+ * @param {Trial} trial
+ */
 function checkUsesSteps({ hosts, seen }) {
   if (hosts.points.length > 0) return;
   const [firstRun] = seen.values();
@@ -141,13 +148,14 @@ function warnOfFailedRun({ runs, last }, status) {
 const nondeterminismError = ({ text }) => new Error(`Two runs without a crash differ.\n${text}\n${scriptAdvice}`);
 
 /**
- * Returns a factory of functions that name the points of one trial, by their kind, their step and a counter. A point
- * gets the same name in each trial, also if parallel steps end in another order. A step's name can contain a random id.
- * So it is replaced by "?" unless both trials without a crash have it.
+ * Returns a factory of namers. A namer is a function that names the points of one trial, by their kind, their step and
+ * a counter. So each trial needs a new namer. A point gets the same name in each trial, also if parallel steps end in
+ * another order. A step's name can contain a random id. So it is replaced by "?" unless both trials without a crash
+ * have it.
  * @param {Point[]} first
  * @param {Point[]} second
  */
-function pointNamerOf(first, second) {
+function pointNamerFactory(first, second) {
   const stepOf = (/** @type {Point} */ { agent, step }) => JSON.stringify([agent, step]);
   const ofSecond = new Set(second.map(stepOf));
   const fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));

@@ -1,4 +1,7 @@
-"""The requests of `Client.ask` and `Client.retry`, which create runs that wait for a host, and their options."""
+"""The requests of `Client.ask` and `Client.retry`, which create runs that wait for a host, and their options.
+
+Some options need a minimum *level*, which is the version of the rules that all nodes of the cluster use.
+"""
 
 import uuid
 from datetime import datetime
@@ -70,7 +73,10 @@ class RunCreator:
         return await self._nodes.send("POST", run_path(run_id, "/retry"), body)
 
     async def is_open(self) -> bool:
-        """Returns whether the cluster has no access control."""
+        """Returns whether the cluster is open to everybody: it has no access control. The response is cached.
+
+        A client with a tenant needs this to decide whether it must choose the id of a new run itself.
+        """
         if self._is_open is None:
             self._is_open = bool((await self._nodes.send("GET", "/v1/access")).get("open"))
         return self._is_open
@@ -89,6 +95,7 @@ class RunCreator:
             await self._levels.require(LEVEL_10_ENDINGS, "the timeout of a run")
 
     async def _create(self, body: JsonObject, headers: JsonObject) -> str:
+        # `naming_attachments` adds the name of the largest file to a `too_large` error. `final_codes` are not retried.
         with naming_attachments(body.get("input")):
             run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final_codes=["queue_full"])
         return str(run["runId"])
@@ -116,7 +123,8 @@ def start_time(start_at: datetime | float | None) -> int | None:
         return None
     if not isinstance(start_at, datetime | int | float):
         raise TypeError(f"start_at must be a datetime or seconds since 1970, not {type(start_at).__name__}")
-    # This is a delay, and as a time since 1970 it would start the run at once.
+    # A number below 1e9 is a time before 2002, so the caller has probably passed a delay. The run would then start at
+    # once. Only numbers up to 1 are accepted as "long ago".
     if not isinstance(start_at, datetime) and 1 < start_at < 1e9:
         raise ValueError(f"start_at must be a time such as time.time() + delay, not {start_at}")
     return time_of_date(start_at) if isinstance(start_at, datetime) else milliseconds(start_at)

@@ -1,7 +1,8 @@
-"""Converts between the id of a tool call in the log and the id that the model provider knows.
+"""Converts and looks up the ids of tool calls. The same call can have different ids for two reasons:
 
-LiteLLM puts the thought signature of Gemini into an id, which is then too long for an event. The framework and the
-provider keep such an id. Events, interrupts and the names of steps have a short one.
+- The provider's id can be too long for an event, because LiteLLM puts the thought signature of Gemini into it. The
+  framework and the provider keep such an id. Events, interrupts and the names of steps have a short one.
+- A model can reuse an id. A transcript makes it unique with a suffix, such as `--2` or `--r5`. Events have no suffix.
 """
 
 import hashlib
@@ -32,12 +33,16 @@ def provider_id(call: JsonObject) -> str:
 
 
 def without_suffix(call_id: str) -> str:
-    """Returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before."""
+    """Returns an id as its event has it, without the suffix of a transcript."""
     return re.sub(r"(--r?\d+)+$", "", call_id)
 
 
 def find_call(messages: list[JsonObject], call_id: str) -> JsonObject | None:
-    """Returns the newest call with an id of the thread's transcript. A branch can have another suffix, or none."""
+    """Returns the newest call in `messages` that has this id, or else the newest that has it with another suffix.
+
+    `call_id` comes from the transcript of the whole thread. In that of a branch, the call can have another suffix, or
+    none.
+    """
     calls = [call for message in messages for call in message.get("toolCalls") or ()]
     alike = [call for call in reversed(calls) if without_suffix(call["id"]) == without_suffix(call_id)]
     exact = [call for call in alike if call["id"] == call_id]

@@ -1,7 +1,14 @@
 """The clock by which the steps of one run wait. Its times are milliseconds since 1970.
 
 A wait is stored with its end, and another host can continue it. The clocks of hosts differ, so the record also says how
-the writer's clock relates to the log's time. In tests, a temporary node can skip time, and this clock follows it.
+the writer's clock relates to the log's time. Four times occur here:
+
+- The *wall time* is the host's time of day, which somebody can set.
+- *This clock* is the wall time without the changes that were made to it during the run.
+- The *log's time* is the one that the cluster gives to events. It can jump, or *leap*, between the terms of leaders.
+- The *cluster's clock* is the time of day that a majority of the nodes has reached. Interrupts expire by it.
+
+A test can make a temporary node *skip* time. This clock then skips as far.
 """
 
 import asyncio
@@ -12,10 +19,11 @@ from datetime import datetime, timedelta
 
 from ._api_types import JsonObject, LeasedRun
 
-_MAX_SECONDS = 1e9
-_MAX_DRIFT = 1000  # after a larger difference, somebody has set the clock of this host
+_MAX_SECONDS = 1e9  # a longer wait, such as an infinite one, is cut to these 31 years
+# If the wall time drifts from the monotonic time by more milliseconds, somebody has set the host's clock.
+_MAX_DRIFT = 1000
 _MAX_DRIFT_IN_TESTS = 2
-# The cluster's clock can seem so far ahead only because its response took time.
+# If the cluster's clock is ahead by at most so many milliseconds, that may only be the latency of its response.
 _MAX_RESPONSE_TIME = 2000
 
 
@@ -29,22 +37,23 @@ class Clock:
 
     def __init__(self, run: LeasedRun, requested_at: float) -> None:
         """`run` is the cluster's response to a request that was sent at the monotonic time `requested_at`."""
-        # A test can freeze the clocks of the module time. Its waits must still end, also directly after a skip.
+        # Only a temporary node sends `skippedMs`. A test can freeze the clocks of the module `time`, but its waits must
+        # still end, also directly after a skip. So a test uses the event loop's time, and tolerates almost no drift.
         is_test = run.get("skippedMs") is not None
         self._steady_time = asyncio.get_running_loop().time if is_test else time.monotonic
         self._max_drift = _MAX_DRIFT_IN_TESTS if is_test else _MAX_DRIFT
         self._start_wall_time = wall_time()
         self._start_steady_time = self._steady_time()
-        now, cluster_time = run.get("now"), run.get("clock")
-        self.skew: int = math.floor(now - self._start_wall_time) if now else 0
-        """The log's time is at least so far ahead."""
+        log_time, cluster_time = run.get("now"), run.get("clock")
+        self.skew: int = math.floor(log_time - self._start_wall_time) if log_time else 0
+        """The log's time is at least so far ahead of this clock."""
         # The log's time is at most so far ahead, because the response can be as old as the request.
         self._max_skew = self.skew + math.ceil(max(time.monotonic() - requested_at, 0) * 1000)
-        self._leaps: int | None = run.get("leaps")  # how far the log's time has moved while no leader measured it
-        # How far the clock on which the nodes agree is ahead of this host's.
+        self._leaps: int | None = run.get("leaps")  # the sum of all leaps of the log's time
+        # How far the cluster's clock is ahead of the wall time.
         self._cluster_ahead = cluster_time - self._start_wall_time if cluster_time else None
-        self._skipped_before: int | None = run.get("skippedMs")
-        self._skipped = 0
+        self._skipped_before: int | None = run.get("skippedMs")  # how far the node had skipped at its response
+        self._skipped = 0  # how far it has skipped since
         self.on_skip: Callable[[], None] = lambda: None
         """Is called when a test has moved the time."""
 
@@ -75,7 +84,8 @@ class Clock:
         return moment + self._skipped + (difference if was_set else 0)
 
     def for_cluster(self, moment: datetime) -> datetime:
-        """Converts a time that the agent has named to the clock on which the nodes agree. It never gets earlier."""
+        """Converts a time that the agent has named to the cluster's clock. It never gets earlier."""
+        # `of_wall_time(0)` is what has changed since the cluster's response: skips, and changes of the wall time.
         ahead = 0 if self._cluster_ahead is None else self._cluster_ahead + self.of_wall_time(0)
         return moment + timedelta(milliseconds=ahead) if ahead > _MAX_RESPONSE_TIME else moment
 
@@ -86,11 +96,16 @@ class Clock:
         return {"until": until, "clock": {"skew": self._max_skew, "leaps": self._leaps}}
 
     def convert(self, record: JsonObject) -> None:
-        """Changes the `until` in the record of another host to this clock."""
+        """Changes the `until` in the record of another host to this clock.
+
+        For example, this clock is 3 s behind the writer's. `shift` is then -3 s, and is added to `until`. But `shift`
+        is also -3 s if both clocks agree, and the log's time has leaped 3 s since. The wait would then end too early.
+        So a negative `shift` counts only as far as leaps do not explain it.
+        """
         clock = record.get("clock")
         if self._leaps is None or not isinstance(clock, dict) or not record.get("until"):
             return
         shift = clock["skew"] - self.skew
-        if shift < 0:  # the log's time may have jumped. Then the hosts are right
+        if shift < 0:
             shift = min(0, shift + max(0, self._leaps - clock["leaps"]))
         record["until"] += shift

@@ -34,7 +34,7 @@ class Framework:
         try:
             found = importlib.import_module(module)
         except ModuleNotFoundError as error:
-            # The module exists, but one of its imports is missing.
+            # If the missing module is neither this one nor a package above it, only one of its imports has failed.
             if not f"{module}.".startswith(f"{error.name}."):
                 raise
             raise self._missing_name_error(module) from error

@@ -10,6 +10,15 @@ the conversation, so all later runs would fail, too. These rules find it:
    comes back after two successful runs, for a last try.
 3. If a prompt without any attachments fails in the same way, they come back at once.
 
+"The model" is the one for which the next prompt is built. The rules use these facts:
+
+- `call.blamed` is what the error of a rejected call points to: "attachment", "size", "setting" (of the account or the
+  request) or "unknown". It is empty if the prompt was not rejected.
+- `call.reason` is the text of that error without numbers and ids, so that two errors can be compared.
+- An attachment has three degrees of trust. `has_succeeded_with_any_model` and `has_succeeded_with_model` need one
+  successful call with it. `is_accepted` needs a run in which it has succeeded, and no rejection counted against it.
+- `attachment.index` is the index of its message in the conversation, and `run.last_index` that of a run's last message.
+
 JavaScript has the same rules.
 """
 
@@ -61,7 +70,8 @@ class Verdicts:
             self._count_rejection(suspect, run, turn)
 
     def _record_outcomes(self, run: EarlierRun, sent: list[Attachment]) -> list[_Suspect]:
-        """Records a run's successes on the attachments that it has sent. Returns those of its rejected prompts."""
+        """Records a run's successes on the attachments that it has sent. Returns the suspects of its rejections."""
+        # A step record lists the attachments of its prompt by hashes, their "names". The matcher finds them in `sent`.
         matcher = NameMatcher(run.calls_of_all_models, sent)
         suspects = []
         for attachment in sent:
@@ -129,7 +139,9 @@ class Verdicts:
         if self._unrelated_reasons and not suspects:
             attachment.clear_suspicion()
         elif all(suspect.attachment.has_succeeded_with_model and not suspect.is_quoted() for suspect in suspects):
-            rejection.is_final = False  # no new attachment explains the error
+            # All remaining suspects have worked before, and the error names none of them. So no second bad attachment
+            # explains why the error is still there, and the placeholder may have been a mistake.
+            rejection.is_final = False
 
     def _is_at_named_position(self, suspect: _Suspect) -> bool:
         """Returns whether the error names the index of the attachment in its message, as in `content[2]`."""

@@ -11,11 +11,12 @@ from ._nodes import Nodes
 
 Metadata = Mapping[str, str | int | float | bool]
 
+# A node rejects a time before November 1985, except 0 and 1, because such a number is probably a duration or seconds.
 _LAST_YEAR_AS_ZERO = 1985
 
 
 class Filter(NamedTuple):
-    """The filters that an older node would ignore."""
+    """The filters that an older node would ignore. Each needs a minimum level, the version of the cluster's rules."""
 
     metadata: Metadata | None = None
     since: datetime | None = None
@@ -37,7 +38,7 @@ async def query_of(filter: Filter, levels: Levels) -> Query:
         query[f"metadata.{name}"] = as_text(value)
     if query:
         await levels.require(LEVEL_9_RETRIES, f"the filter {', '.join(query)}")
-    if filter.thread_prefix:
+    if filter.thread_prefix:  # the caller adds this parameter itself, because it needs the tenant's prefix
         await levels.require(LEVEL_12_CHANGES, "the filter thread_prefix")
     if filter.min_duration_ms is not None:
         await levels.require(LEVEL_13_LIFETIMES, "the filter min_duration")

@@ -75,8 +75,9 @@ class Replies:
         return {"dropped": sorted(name.removeprefix(self._prefix) for name in self.dropped)}
 
     def acts_on_reply(self, name: str) -> bool:
-        """Returns whether a step may use a reply.
+        """Returns whether the step `name` may use the reply of a model call that this scope has made before it.
 
-        Only its stored `begin` keeps a later host from dropping that reply.
+        The `begin` record of such a step must be stored before its function runs. Otherwise a later host would find the
+        model call at the end of the records, and could drop it.
         """
         return self._has_called_model and bool(self._prefix) and not is_model_call(name)

@@ -1,8 +1,11 @@
 """Returns the optional results of a retried run in their original order.
 
-A retry of a run inherits the step results of the failed run. Some are optional: the agent need not call their steps
-again, so the normal replay order does not wait for them. But if the agent races two such steps, the same step must win
-as before. So the runlog node numbers these results (their `turn`), and this queue releases them by that number.
+A retry of a run inherits the step results of the failed run. Some are optional, such as those of steps in an `except`
+block that ran after the failure. The agent need not call these steps again, so the normal replay order does not wait
+for them. But if the agent races two such steps, the same step must win as before. So the runlog node numbers these
+results (their `turn`), and this queue releases them by that number.
+
+Before each release, `after_reactions` lets the event loop run, so that the agent can react to the previous result.
 """
 
 import asyncio

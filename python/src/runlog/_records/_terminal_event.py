@@ -42,7 +42,11 @@ def usage_field(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
 
 
 def error_event(error: Exception) -> JsonObject:
-    """Returns RUN_ERROR. Readers see it, so of the agent's exceptions it contains only a PublicError."""
+    """Returns RUN_ERROR for the exception that has ended a run.
+
+    Readers see this event, and an exception can contain private data. So the text of the agent's own exception is used
+    only if that is a PublicError.
+    """
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         # With `cutOffs`, no host was lost: a step takes longer than a serverless invocation, and `detail` says so.
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
@@ -51,6 +55,7 @@ def error_event(error: Exception) -> JsonObject:
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
     if public := public_in(error):
         return {"type": "RUN_ERROR", **public}
+    # `refusal_in` returns runlog's own message if runlog has rejected a value as too large.
     return {"type": "RUN_ERROR", "message": refusal_in(error) or "The agent failed.", "code": "agent_failed"}
 
 

@@ -3,7 +3,8 @@
 A host may release a run that only waits. But it cannot see the agent's code between steps. So this module also records
 when the agent got its last result, because the agent may still be reacting to it.
 
-A "part" is a unit of a framework that runs like a step, such as a graph node.
+A "part" is a unit of a framework that runs like a step, such as a graph node. The run's `DrainGate`, which exists for
+graceful shutdowns, knows what is running: its `steps` has both the attempts of steps and the parts.
 """
 
 import math
@@ -66,6 +67,7 @@ class StepActivity:
 
     def only_waits(self, waits: list[Wait]) -> bool:
         """Returns whether each step and each part waits, or has one of `waits` inside it."""
+        # The `surroundings` of a wait are the attempts and the parts inside which it waits.
         waiting_attempts = {attempt for wait in waits for attempt in wait.surroundings.attempts}
         waiting_parts = {part for wait in waits for part in wait.surroundings.parts}
         running_attempts_and_parts = self._gate.steps
@@ -74,8 +76,9 @@ class StepActivity:
         # A host that shuts down holds new steps back. They count as working, but will never begin here.
         return self._gate.holds_back or self._working <= {attempt.name for attempt in waiting_attempts}
 
-    def _on_gate_change(self, part: object) -> None:
+    def _on_gate_change(self, attempt_or_part: object) -> None:
         """Treats the begin and the end of a part like those of a step of the agent."""
-        if not isinstance(part, Attempt):
-            self.last_result_at = -math.inf if part in self._gate.steps else time.monotonic()
+        if not isinstance(attempt_or_part, Attempt):
+            has_begun = attempt_or_part in self._gate.steps
+            self.last_result_at = -math.inf if has_begun else time.monotonic()
         self._notify()

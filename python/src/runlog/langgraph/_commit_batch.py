@@ -27,6 +27,7 @@ class Commit:
     """The content of one append."""
 
     operations: list[Operation] = field(default_factory=list)
+    """The changes of the graph's state, such as a checkpoint or the writes of a node."""
     events: list[JsonObject] = field(default_factory=list)
     """The AG-UI events that readers get together with the operations."""
     record: JsonObject | None = None
@@ -35,7 +36,9 @@ class Commit:
     """Edits of messages that readers have already."""
     counters: list[CounterUpdate] = field(default_factory=list)
     expects_checkpoint: bool = False
+    """Whether the graph is about to store a checkpoint. The append then waits briefly, so that it can join."""
     stored: "asyncio.Task[None]" = field(init=False)
+    """The task that makes the append. It is not set for a commit that has joined another one."""
 
     def __post_init__(self) -> None:
         self._size = sum(len(to_bytes(event)) for event in self.events)
@@ -60,7 +63,10 @@ class Commit:
 
 
 def take_model_calls(model_calls: list[JsonObject]) -> list[JsonObject]:
-    """Removes as many entries from `model_calls` as fit into one append, and returns them as events."""
+    """Removes as many entries from `model_calls` as fit into one append, and returns them as events.
+
+    The entries are the step records of finished model calls, with their token usage. They wait for the next commit.
+    """
     events: list[JsonObject] = []
     size = 0
     while model_calls and len(events) < _MAX_MODEL_CALLS_PER_APPEND and size < _MAX_BATCH_BYTES:

@@ -3,8 +3,10 @@
 A drain waits for everything that has begun in `execution.drain_gate`. This module registers each running node there,
 and holds new nodes back. To *cut off* a node means to stop waiting for it, so that a new host runs it again.
 
-A *namespace* is LangGraph's path of a node, such as `outer:TASK_ID|inner:TASK_ID`. Here the node `outer` is *around*
-it.
+A *namespace* is LangGraph's path of a node, such as `outer:TASK_ID|inner:TASK_ID`. The node `outer` is *around* this
+namespace.
+
+`held_run.probe` only tells test tools, such as the crash test, what a node does. It has no effect on the drain.
 """
 
 import asyncio
@@ -48,7 +50,7 @@ class DrainHandler(BaseCallbackHandler):
         graph = namespace.rpartition("|")[0]
         if not is_task and graph not in self._stored_graphs:
             return
-        # During a drain, `admit` holds the node back if the nodes around its graph can be cut off.
+        # During a drain, this holds the node back if the nodes around its graph can be cut off.
         await self._execution.wait_until_step_may_begin(lambda: self.cut_off(graph))
         self._must_finish[namespace] = False
         self._namespaces[run_id] = namespace
@@ -56,7 +58,7 @@ class DrainHandler(BaseCallbackHandler):
         self._execution.held_run.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        # The probe only informs test tools. The drain still waits until `writes_stored`.
+        # The node has returned, but the drain still waits for it until `writes_stored`.
         if namespace := self._namespaces.pop(run_id, None):
             self._execution.held_run.probe.node("after", namespace)
 
@@ -84,10 +86,15 @@ class DrainHandler(BaseCallbackHandler):
         return True
 
     def can_cut_off(self, namespace: str) -> bool:
-        """Reports whether a new host can run the nodes around a namespace again without repeating their work."""
+        """Reports whether a new host can run the nodes around a namespace again without repeating their work.
+
+        The new host must also be able to restore the graph's runtime context, which these nodes may have changed.
+        """
         around = self._nodes_around(namespace)
-        if namespace and not around:  # the namespace is unknown, as in Python 3.10
-            return not self._must_finish  # so it is safe only if no node runs at all
+        if namespace and not around:
+            # No running node fits the namespace. That happens in Python 3.10, where LangGraph does not know in which
+            # async node it is. Any node could then be around it, so a cut-off is safe only if no node runs at all.
+            return not self._must_finish
         return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
 
     def encloses(self, node: object, namespace: str) -> bool:

@@ -1,10 +1,16 @@
 """Handles the texts of models that their graph nodes have not saved in a message, such as the output of a guardrail.
 
 Readers have got such an *unsaved reply* while it streamed. It may be internal, but it may also be the graph's result.
-So it is ended with a mark in its metadata, and withdrawn as soon as the graph has a real reply. Otherwise it stays.
+So it is ended with a mark in its metadata, and what follows depends on the run:
 
-It also stays if its graph node returns nothing, or if the run ends without a host. A stopped graph node keeps its
-newest text. In this file, a *text* is an assistant message with content.
+- As soon as the graph has a real reply, the unsaved one is *withdrawn*: events remove it from the transcript.
+- If the run fails or is cancelled before the graph ends, its host withdraws it, too. Without a host, it stays.
+- If the graph ends without a real reply, it stays.
+
+A text also stays if its graph node returns nothing. A stopped graph node keeps its newest text.
+
+In this file, a *text* is an assistant message with content. `writing_run_of(message, run_ids)` is true if one of these
+runs has written the message.
 
 `execution.nodes` is the connection to the runlog nodes, which are the servers.
 """
@@ -76,7 +82,10 @@ class UnsavedReplies:
         return message.end(WITHDRAWN if has_reply else {_MARK: True})
 
     def has_stayed(self, text: str) -> bool:
-        """Reports whether an earlier run of this turn has left a text, such as a draft that waited for an approval."""
+        """Reports whether an earlier run has left this text as an unsaved reply, since the last user message.
+
+        An example is a draft that has waited for an approval. Readers must not get it a second time.
+        """
         turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
         return any(
             is_unsaved_reply(one) and one.get("content") == text and not writing_run_of(one, self._own_runs)
@@ -159,4 +168,5 @@ def _removal(reply: JsonObject, transcript: list[JsonObject]) -> Correction:
     # A correction finds its message by the text, and by the number of equal replies that follow.
     equal = [one for one in transcript[transcript.index(reply) + 1 :] if one.get("content") == reply["content"]]
     later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
-    return Correction("", VisibleMessage("assistant", reply["content"]), later, None)
+    before = VisibleMessage("assistant", reply["content"])
+    return Correction(id="", before=before, later=later, after=None)  # the reply has no id in the graph

@@ -1,6 +1,8 @@
-"""Saves the messages that readers have got since an interrupt, before the state is rolled back to it.
+"""Keeps the messages that a rollback of a graph's state would lose.
 
-The checkpointer inserts them again after the rollback, because they can tell the model what tools have done.
+A run resumes an interrupt, adds messages, and fails. If a person then changes the decision, the state is rolled back to
+the interrupt. But readers have got those messages, and they can tell the model what tools have done. So this module
+saves them before the rollback, and the checkpointer inserts them again after it.
 
 For example, a channel had `Q1 A1` at the interrupt, and has `Q1 A1 R1 A2 R2` now. `Q1` is a user message, and `R1` and
 `R2` are the results of the calls in the replies `A1` and `A2`. This module saves `A2 R2`, with the id of `A1` as their
@@ -21,10 +23,15 @@ from ._record_format import Operation
 
 
 def save_messages_since(state_at_interrupt: GraphState, saver: Saver) -> Iterator[Operation]:
-    """Yields an `untold` operation for each channel that has got messages since the interrupt."""
+    """Yields an operation for each channel that has got messages since the interrupt.
+
+    The log calls this operation `untold`. It puts the messages into the state's `taken_back_messages`.
+    """
     state, thread = saver.store.state, saver.store.execution.held_run.thread_id
+    # The graph and each of its subgraphs can have paused. `values` has the channels of one of them at the interrupt.
     for namespace, values in state_at_interrupt.paused_values(thread):
-        newest = state.checkpoints[thread, namespace].get(state.newest_checkpoint(thread, namespace) or "")
+        newest_id = state.newest_checkpoint(thread, namespace) or ""
+        newest = state.checkpoints[thread, namespace].get(newest_id)
         if not newest:
             continue
         for channel in values.keys() & newest.values:
@@ -55,6 +62,7 @@ def _added(before: list[BaseMessage], after: Any, conversation: Sequence[Any]) -
             # A model can reuse a call id. The list is reversed so that the first result after this reply wins.
             results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
             added.append(message)
+            # If the state lacks a result, `result_for` takes it from the conversation, or else makes an error.
             added += [results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)]
     return added
 

@@ -2,6 +2,15 @@
 
 The step record, the result for the graph's state and the events for readers go into one append. So a new host finds
 either all of them or none. A failure is stored only when the graph has ended, because a node can retry the call.
+
+A tool call has these names:
+
+- `graph_id` is the provider's id, which the graph's messages have.
+- `call.id` is its id in the log. `call.published_id` is the same, or None if the call is hidden from readers.
+- `call.key`, the *call key*, identifies it in the graph's stored state, even if the model reuses its id.
+
+`call.repeat` is false for a tool that must not run twice. `self._store.decisions()` has this run's decisions on the
+graph's interrupts, so it is empty unless the run resumes one.
 """
 
 import functools
@@ -78,6 +87,8 @@ class ToolSteps:
         name = self.step_name(call.id)
         failed_on_this_host = self._failures.pop(call.key, None)
         self._unfinished.pop(call.key, None)
+        # `tools_in_progress` has the calls without `repeat` that have begun and have no result. Unless the call has
+        # raised on this host, nobody knows what became of it.
         has_unknown_outcome = call.key in state.tools_in_progress and not failed_on_this_host
         if has_unknown_outcome and not call.repeat:
             return await self._end_as_interrupted(name, call)
@@ -145,7 +156,8 @@ class ToolSteps:
         # `tool_begin` tells a new host that a `no_repeat` tool has begun, and must not run again.
         operations: list[Operation] = [] if call.repeat else [["tool_begin", call.key]]
         if call.id in self._store.state.effects:
-            # The call runs again, so its outcome from before a rollback no longer counts.
+            # `effects` has the calls that had begun before the state was rolled back to an interrupt. This one runs
+            # again, so its old outcome no longer counts. The operation `settle` removes it.
             operations.append(["settle", call.id])
         if operations:
             await self._store.commit(operations, record=self._execution.with_host(record))
@@ -185,6 +197,7 @@ class ToolSteps:
         5. It is cancelled, or raises LangGraph's other control flow. That is only raised again.
         """
         resumption = self._interrupts.resume(call)
+        # A tool can also write directly to the graph's state. Collect these writes, to store them with the result.
         call.writes = watch_writes(call.request.runtime.config)
         held_run, open_steps = self._execution.held_run, self._execution.open_steps
         try:
@@ -208,7 +221,7 @@ class ToolSteps:
         return result
 
     def _defer_failure(self, attempt: Attempt, call: DurableCall, error: Exception) -> None:
-        """Keeps a failure for `finish`. The node's retry policy may run the call again, and a call has one result."""
+        """Keeps a failure for `store_failures`. A call has only one result, and its node may still retry it."""
         run_id = self._execution.held_run.run_id
         record = {"step": attempt.name, **error_fields(error, run_id), **attempt.measures()}
         self._failures[call.key] = _Failure(call.published_id, record)
@@ -221,7 +234,9 @@ class ToolSteps:
         result_events = self._result_events(call, result)
         # `result` says that the value of the step is in the result event. Without such an event, the step has no value.
         outcome: JsonObject = {"result": "text"} if result_events else {"value": None}
-        if self._earlier.is_denied(call.key, repeat=call.repeat):  # a success would prevent a later approval
+        # The tool has raised an interrupt, and the person has denied it. Store that as a failure, because a successful
+        # step would not run again after a later approval.
+        if self._earlier.is_denied(call.key, repeat=call.repeat):
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
             outcome = timeout_fields(attempt.timeout, repeat=call.repeat)

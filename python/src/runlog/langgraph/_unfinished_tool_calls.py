@@ -1,8 +1,9 @@
-"""Finds the tool calls that runs have started after a decision, before they failed.
+"""Finds the tool calls that failed runs have started since an interrupt, and what became of them.
 
-After such a failure, a person can decide on the interrupt again. The next run must then know which tools have begun.
-Each such call either runs again with the same idempotency key, or only gives the graph its old outcome. This module
-reads these facts from the step records after the interrupt.
+A run resumes an interrupt, starts tools, and fails. A person can then decide on the interrupt again. If the decision
+changes, the graph's state is *rolled back* to the interrupt. The next run must know which tools have begun. Each such
+call either runs again with the same idempotency key, or only gives the graph its old outcome. This module reads these
+facts from the *changes* after the interrupt. A change is a step record, with the operations on the state that it has.
 
 A tool's step is named `tool:CALL_ID#N`, and a step inside it `tool:CALL_ID#N/INNER`. A *call key* identifies a tool
 call in the graph's state: `NAMESPACE CALL_ID CHECKSUM COUNT`.
@@ -22,7 +23,8 @@ from ._resume_values import Decisions
 from ._started_tool_call import StartedCall
 from ._state_history import Change
 
-# The fields of a step record that are left out of `StartedCall.records`.
+# The fields of a step record that are left out of `StartedCall.records`. They concern the graph's state or the run that
+# has stored the record, and not the attempt itself.
 _GRAPH_FIELDS = ("graph", "after", "call", "usage", "firstRunId", "withheld")
 
 
@@ -40,7 +42,11 @@ class StartedCalls:
     def __init__(
         self, effects: Mapping[str, JsonObject], values_at_interrupt: Iterable[Any], load: Callable[[StoredValue], Any]
     ) -> None:
-        """`values_at_interrupt` are the values of the graph at the interrupt."""
+        """Begins with the state at the interrupt.
+
+        `effects` has the calls that had begun before an earlier rollback, by their ids, as the fields of a
+        `StartedCall`. `values_at_interrupt` are the values of the graph's channels. `load` decodes a stored value.
+        """
         self.before_interrupt: dict[str, StartedCall] = {}
         """The calls that the model had made before the interrupt, by their ids."""
         self.open: dict[str, StartedCall] = {}
@@ -53,7 +59,11 @@ class StartedCalls:
         self._start_with(effects)
 
     def read(self, change: Change, decisions: Decisions, *, own: bool) -> None:
-        """Reads the next change. `own` means that this run has stored it, so the journal has its attempts already."""
+        """Reads the next change. `decisions` are those of the run that has stored it.
+
+        `own` means that the current run has stored it. Its records are then not copied to the call, because the run has
+        loaded them with its other step records.
+        """
         if (name := name_of(change.record)).startswith("tool:"):
             self._read_step(change, name, decisions, own)
         for operation in change.operations:
@@ -92,8 +102,9 @@ class StartedCalls:
         started = self.open.get(call_id)
         if not started:
             return
-        if "begin" in record or slash:
-            if not own and "result" not in record:  # the value of such a record is in another event
+        if "begin" in record or slash:  # any record but the end of the tool's own step
+            # A record with `result` lacks its value, which is in a TOOL_CALL_RESULT event. So a copy would be useless.
+            if not own and "result" not in record:
                 started.records = [*started.records, _renamed(record, started.name + slash + inner)]
         else:
             self._end_attempt(call_id, change)
@@ -101,6 +112,7 @@ class StartedCalls:
     def _end_attempt(self, call_id: str, change: Change) -> None:
         """Records how the attempt of an open call has ended. The call stays open if the graph has got no result."""
         record, started = change.record, self.open[call_id]
+        # The field `graph` has the operations of a record. A failure without it has given the graph no result.
         if "error" in record and "graph" not in record:
             started.error = record["error"]
             return

@@ -32,9 +32,10 @@ async def history_for(
     - `anthropic`: `messages`, and `system` if the conversation has instructions.
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
-    Each call of a tool has a result. A placeholder replaces an attachment that `model` has rejected, or without it any
-    model. With `max_chars`, the oldest messages are left out, but no file of the user's newest message. A picture that
-    a model has made is in a message of the user, unless the model's own reply has it.
+    Each call of a tool has a result. A placeholder replaces an attachment that `model` has rejected. If you pass no
+    `model`, the rejections of all models count. With `max_chars`, the oldest messages are left out, but no file of the
+    user's newest message. A picture that a model has generated appears as an attachment in a user message, unless the
+    prompt has it as a part of that model's own reply.
 
     The calls of earlier runs have the results that this run has given them so far. `max_chars` does not count those.
     If the run denies (see `durable_tool`) or cancels the interrupt of a call, that call gets the result
@@ -45,9 +46,9 @@ async def history_for(
     `max_chars` counts what the transcript shows of these. OpenAI's reasoning is kept only if it has
     `encrypted_content`, because a reference can expire.
 
-    The thinking of Anthropic is left out if the messages before it differ from those that were sent. The transport
-    drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Set
-    `thinking=False` if you change the history.
+    The thinking of Anthropic is left out if the messages before it differ from those that were sent. runlog's durable
+    HTTP transport also drops it if the system prompt or the tools have changed, except from requests that are signed
+    for AWS. Set `thinking=False` if you change the history.
     """
     _check_arguments(run, format, model)
     query = {"format": format, "maxChars": max_chars, "model": model}
@@ -87,9 +88,11 @@ def _has_only_instructions(messages: list[JsonObject]) -> bool:
 async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with placeholders for the attachments that the model has rejected."""
     nodes, held_run = execution.nodes, execution.held_run
-    # `end` is the offset up to which the prompt includes the results that this run has given to earlier tool calls.
-    end = await store_denials(execution) or {}
-    query = query | execution.branch_query | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
+    # This run can give results to the tool calls of earlier runs, such as denials. The prompt includes those that are
+    # stored before `results_end`, a run id with an offset. It is empty if there can be no such results.
+    results_end = await store_denials(execution) or {}
+    results_query = {"resultsHead": results_end.get("runId"), "resultsAt": results_end.get("at")}
+    query = query | execution.branch_query | results_query
     # While the prompt is read, prefetch the data that `read_rejected` needs.
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:
@@ -100,11 +103,11 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
         await asyncio.gather(ahead, return_exceptions=True)
 
     # The prompt shows a model's own pictures as attachments of user messages, so a provider can reject them, too.
-    visible = []
+    as_in_prompt = []
     for message in conversation:
-        visible.append(_as_attachment(message) if message.get("id") in prompt["pictures"] else message)
-    rejected = await read_rejected(execution, visible if files_in(prompt["messages"]) else [], query["model"])
-    if references := [_reference_to(visible[file.index], file.part) for file in rejected.files if file.rejection]:
+        as_in_prompt.append(_as_attachment(message) if message.get("id") in prompt["pictures"] else message)
+    rejected = await read_rejected(execution, as_in_prompt if files_in(prompt["messages"]) else [], query["model"])
+    if references := [_reference_to(as_in_prompt[file.index], file.part) for file in rejected.files if file.rejection]:
         # Read the prompt again. The node then puts placeholders at these parts.
         left_out = {"leftOut": ",".join(references)}
         return await read_prompt(nodes, held_run.thread_id, query | left_out, conversation, held_run.retry_timeout)
@@ -112,7 +115,7 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
 
 
 def _as_attachment(activity: JsonObject) -> JsonObject:
-    """Returns the activity with a model's picture as the prompt shows it."""
+    """Converts a model's picture from an AG-UI activity message, as in the transcript, to a user message."""
     source = {"type": "data", "value": activity["content"].get("url")}
     return {"id": activity["id"], "role": "user", "content": [{"type": "image", "source": source}]}
 

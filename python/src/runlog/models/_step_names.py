@@ -7,8 +7,9 @@ without words that have digits, the request without times, and the whole request
 TIMELESS.
 
 The "fit" of two requests is the number of leading hashes that agree. A "changed" request equals no recorded step. It
-takes the name, and so the reply, of the recorded step with the best fit. If that would be a guess, the request is
-sent anew if the recorded call can be dropped. Otherwise the run fails.
+takes the name, and so the reply, of the recorded step with the best fit. If several steps or requests fit equally well,
+that choice can be a guess. The run then fails, with one exception: if no later step has used the recorded reply, that
+reply is "dropped", and the request is sent anew.
 """
 
 import asyncio
@@ -52,6 +53,7 @@ class StepNames:
     """The model steps of one scope on one host."""
 
     def __init__(self, journal: Journal, prefix: str, replies: Replies) -> None:
+        """`prefix` begins the names of the scope's steps. `replies` says which recorded replies may be dropped."""
         self._journal, self._replies = journal, replies
         entries = entries_of(journal.records_by_scope.get(prefix, ()))
         ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
@@ -74,23 +76,27 @@ class StepNames:
         if is_changed:
             await self._let_siblings_choose(request)
             self._check_reassigned(request)
-        if candidates := self._candidates(request):
-            request = self._take(request, candidates)
-        return "model:" + ":".join(request[:3] if request.timeless == request.whole else request)
+        # If the request takes a recorded step, the name has the hashes of that step.
+        candidates = self._candidates(request)
+        digests = self._take(request, candidates) if candidates else request
+        return "model:" + ":".join(digests[:3] if digests.timeless == digests.whole else digests)
 
     def _check_reassigned(self, request: Digests) -> None:
-        """Raises if a changed request has got a stored reply that this request fits as well, or better.
+        """Raises if an earlier changed request has got a stored reply that this request fits as well, or better.
+
+        For example, the log has the reply to a request A. After a deploy, this host has sent A1, which has got that
+        reply, and now sends A2. Both fit A equally well, so the reply may belong to A2.
 
         Only their order could tell the two requests apart, and timers can reverse that order. If they differ only in
         their times, which is usual in a polling loop, this only warns.
         """
-        best = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
+        best_own_fit = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
         for recorded, changed in self._reassigned:
             changed_fit = _fit(changed, recorded)
             likeness = _fit(request, changed)
-            # The request competes for the reply if it has no better step of its own, and resembles the changed request
-            # at least as much as the recorded one does.
-            competes = best <= changed_fit <= likeness
+            # This request competes for the reply if two things hold. No untaken step fits it better than that reply
+            # has fitted the changed request. And it is at least as similar to the changed request as the recorded one.
+            competes = best_own_fit <= changed_fit <= likeness
             if _fit(request, recorded) > changed_fit or (competes and likeness < _SAME_BUT_TIMES):
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
             if competes and likeness == _SAME_BUT_TIMES:
@@ -132,6 +138,7 @@ class StepNames:
         """
         if step.name in self._replies.dropped:  # its prompt can depend on another discarded reply
             return _SAME_BUT_TIMES
+        # "retried" marks a reply that this run has inherited from the failed run that it retries.
         if step.name in self._replies.droppable and "retried" in self._journal.finished.get(step.name, ()):
             return _SAME_SHAPE  # a reworded prompt may be the fix for the failure
         return _SAME_TURN

@@ -1,6 +1,13 @@
 """Copies a tool result from a request to a model into the conversation, once its tool call has been found.
 
-It does not if the call must not get a result yet, or gets it from the step of a durable tool.
+A tool that is not a step stores no result. runlog sees that result only when the program sends it to the model, and
+then stores a copy. There is no copy in three cases:
+
+- The call is *silent*: its reply is kept out of the conversation.
+- The call waits for a decision on an interrupt, so it must not get a result yet.
+- The call belongs to a durable tool, whose step will store the result.
+
+`call.earlier` is set if an earlier run of the thread has made the call.
 """
 
 from .._api_types import JsonObject
@@ -21,7 +28,7 @@ _PLACEHOLDER_TEXT = "It may have taken effect all the same: check before making 
 
 
 async def store_result(execution: Execution, call: TrackedCall, sent: SentResult) -> None:
-    """Marks the call as paired with the result, and stores the result if nothing else will."""
+    """Marks the call as paired, which means that its result was found. Stores the result if nothing else will."""
     content = content_of(sent.result)
     if call.earlier and _repeats_history(execution, {call.id, sent.id or call.id}, content):
         return
@@ -29,7 +36,8 @@ async def store_result(execution: Execution, call: TrackedCall, sent: SentResult
     if call.is_silent or _has_undecided_interrupt(execution, call) or _step_will_store_result(execution, call):
         return
 
-    # The log keeps this key with the event. So each host knows that the result came from a request, not from a step.
+    # The event is stored with a step record `{"shown": copy_key}`, from which later hosts fill `published_keys`. So
+    # each host knows that the result came from a request, not from a step.
     copy_key = f"result {call.id}"
     if not execution.has_result_by_call_id.get(call.id) and not execution.held_run.is_read_only:
         execution.journal.published_keys.add(copy_key)
@@ -49,12 +57,13 @@ def _has_undecided_interrupt(execution: Execution, call: TrackedCall) -> bool:
     """Returns whether the tool call has an interrupt that this run does not decide on, or has just raised."""
     if call.earlier and call.earlier.interrupt_state in UNDECIDED_STATES:
         return True
+    # `notes` has what the run will put into RUN_FINISHED, including the interrupts that it has raised.
     interrupted_ids = (note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note)
     return any(id and (id == call.id or call.has_id(id)) for id in interrupted_ids)
 
 
 def _step_will_store_result(execution: Execution, call: TrackedCall) -> bool:
-    """Returns whether the step of the call's tool is unfinished. A step that the library has cancelled is not."""
+    """Returns whether the call's tool has an unfinished step. A step that was cancelled does not count."""
     step_marker = f"/tool:{escape(call.id)}#"
 
     def is_step_of_call(full_name: str) -> bool:
@@ -63,8 +72,10 @@ def _step_will_store_result(execution: Execution, call: TrackedCall) -> bool:
     if execution.has_result_by_call_id.get(call.id):
         return False
     has_begun_in_earlier_run = call.earlier and call.earlier.has_begun
+    # The keys of `tasks_around_step` are the names of the steps that are open on this host.
     if has_begun_in_earlier_run or any(map(is_step_of_call, execution.tasks_around_step)):
         return True
+    # This host has begun the tool, but its step is no longer open. So it has ended without a result.
     if call.id in execution.begun_calls:
         return False
     # The step can have begun on an earlier host, so that this host has yet to continue it.

@@ -19,7 +19,7 @@ APPROVALS_STEP = "%approvals"
 
 
 class PausedTurn(NamedTuple):
-    """An invocation that has ended with interrupts."""
+    """An invocation, which is one call of runlog's `invoke` with an agent, that has ended with interrupts."""
 
     interrupted_run_id: str
     value: JsonObject
@@ -73,6 +73,7 @@ class PausedTurns:
                 raise self._execution.fail(outdated_error(decision.id))
         turns = []
         for run_id in reversed(dict.fromkeys(interrupt["runId"] for interrupt in interrupts)):
+            # `entry` is the decision's interrupt as the thread lists it, with the id of the run that has raised it.
             of_run = {decision.id: decision for decision in decisions if decision.entry.get("runId") == run_id}
             if of_run:
                 turns += await self._turns_of(run_id, of_run)
@@ -90,13 +91,16 @@ class PausedTurns:
     async def _values_of(self, run_id: str) -> list[JsonObject]:
         """Returns the values of a run's `APPROVALS_STEP` steps, including those from the runs that it retries."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
+        # `resumes=False`, because the steps of other runs that have resumed the same interrupts are not needed here.
         records = await read_step_records(
             nodes, run_id, held_run.thread_id, resumes=False, retry_timeout=held_run.retry_timeout
         )
         retried = [stored["event"] for stored in records.retried]
-        own = [record for _, _, _, record in records.rows]
-        return [
-            record["value"]
-            for record in (*retried, *own)
-            if record.get("step", "").rpartition("/")[2].startswith(f"{APPROVALS_STEP}#") and "value" in record
-        ]
+        own = [record for _offset, _epoch, _time, record in records.rows]
+        return [record["value"] for record in (*retried, *own) if _is_approvals_step(record) and "value" in record]
+
+
+def _is_approvals_step(record: JsonObject) -> bool:
+    """Returns whether a record ends an `APPROVALS_STEP` in any scope. Its name is then like `outer#1/%approvals#1`."""
+    name: str = record.get("step", "")
+    return name.rpartition("/")[2].startswith(f"{APPROVALS_STEP}#")

@@ -2,6 +2,10 @@
 
 `got` is the report of the tested trial, and `wanted` that of the reference trial without a crash. Each message has the
 form "X is A, but B {there}", where `there` names the reference trial, for example "without a crash".
+
+An *effect* is a side effect that the agent reports to the test, with a name and an idempotency key. `Report.keys` has a
+list for each name, with one key for each time that the effect has happened. A `line` is the position of an effect in
+the user's code, as ` (FILE:LINE)`.
 """
 
 import json
@@ -63,7 +67,7 @@ def _in_effect(name: str, got: Report, wanted: Report, there: str, *, has_fixed_
 
 
 def _in_runs(got: list[RunReport], wanted: list[RunReport], there: str) -> str | None:
-    """Pairs the runs by their labels, and compares them."""
+    """Pairs the runs by their labels, and compares them. A run has the same label in each trial. The first has none."""
     unpaired = _comparable_runs(got, wanted)
     for wanted_run in _comparable_runs(wanted, got):
         label = wanted_run.label
