@@ -22,7 +22,7 @@ import json
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from .._api_types import JsonObject
 from .._events import as_text, to_text
@@ -38,11 +38,6 @@ _BASE_ONLY = (
     "dataclass"
 )
 _EXCLUDED = "the result of a step has a value in the excluded field %s.%s. It is not stored, so the agent lacks it"
-
-
-class _Split(NamedTuple):
-    data: Any
-    shape: JsonObject
 
 
 class ClassesByName:
@@ -136,15 +131,15 @@ class Splitter:
 
     def _split_items(self, value: Any) -> tuple[list[Any], JsonObject]:
         """Splits a list, a tuple or a set. A set is sorted, so that its JSON is the same in each process."""
-        items = [_Split(*self.split(item)) for item in value]
+        items = [self.split(item) for item in value]  # pairs of data and shape
         if isinstance(value, set | frozenset):
-            items.sort(key=lambda item: to_text(item.data))
-        shape = _shape_of_items([item.shape for item in items])
+            items.sort(key=lambda item: to_text(item[0]))
+        shape = _shape_of_items([item_shape for _, item_shape in items])
         if hasattr(value, "_fields"):  # a named tuple
             shape["class"] = self.classes.add(type(value))
         elif not isinstance(value, list):
             shape["built_in"] = next(name for name, cls in BUILT_IN_BY_NAME.items() if isinstance(value, cls))
-        return [item.data for item in items], shape
+        return [data for data, _ in items], shape
 
     def _split_dataclass(self, value: Any) -> tuple[JsonObject, JsonObject]:
         cls = type(value)
