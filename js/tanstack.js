@@ -5,7 +5,7 @@ import { interruptStore } from "./src/tanstack/interrupt-store.js";
 import { lockStore } from "./src/tanstack/lock-store.js";
 import { messageStore } from "./src/tanstack/message-store.js";
 import { metadataStore } from "./src/tanstack/metadata-store.js";
-import { runLog } from "./src/tanstack/stream-durability.js";
+import { streamDurability } from "./src/tanstack/stream-durability.js";
 import { runStore } from "./src/tanstack/run-store.js";
 import { warnOnce } from "./src/warnings.js";
 
@@ -39,7 +39,7 @@ export function runlogPersistence(urls, given) {
       metadata: metadataStore(log._nodes, prefix),
     },
     locks: lockStore(log, prefix),
-    durability: (/** @type {string | Request} */ run, init = {}) => runLog(log, run, checkOptions("durability", init)),
+    durability: (/** @type {string | Request} */ run, init = {}) => streamDurability(log, run, checkOptions("durability", init)),
     close: () => log.close(),
   };
 }

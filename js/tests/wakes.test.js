@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { turn } from "../src/platform/timers.js";
 import { StepHistory } from "../src/records/step-history.js";
-import { checkReplay } from "../src/steps/slow-replay-warning.js";
+import { warnIfReplayIsSlow } from "../src/steps/slow-replay-warning.js";
 import { blocksOf } from "./manual.js";
 import { startCluster, until } from "./stage.js";
 
@@ -110,9 +110,9 @@ describe("a long run", { concurrency: true }, () => {
     await until("the release", async () => (await log.run(runId))?.wait?.for === "message");
     await log.ask({}, { threadId, onBusy: "enqueue" });
     await log.result(runId);
-    checkReplay(runId, 100, 5000);
-    checkReplay("quick", 100, 999);
-    checkReplay("short", 99, 5000);
+    warnIfReplayIsSlow(runId, 100, 5000);
+    warnIfReplayIsSlow("quick", 100, 999);
+    warnIfReplayIsSlow("short", 99, 5000);
     const texts = warn.mock.calls.map(({ arguments: [text] }) => String(text));
     const warnings = texts.filter((text) => / run (quick|short) /.test(text) || text.includes(runId));
     assert.equal(warnings.length, 1);

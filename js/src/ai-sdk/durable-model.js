@@ -11,7 +11,7 @@ import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { withShortId, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
-import { recall } from "./reply-replay.js";
+import { restoreReply } from "./reply-replay.js";
 import { usageOf, finishAfterError } from "./token-usage.js";
 /** @import { Recorded } from "./reply-recorder.js" */
 /** @import { AgentLoop } from "./invoke-state.js" */
@@ -138,7 +138,7 @@ class ModelCall {
         return await this.#loop.steps.model((attempt) => this.#callProvider(attempt), {
           // `recall` restores a stored reply on a later host. `streams` says that the SDK's callbacks see the reply
           // before the step ends. They do not run during a replay, so a later host need not repeat their steps.
-          recall,
+          recall: restoreReply,
           streams: true,
           usageOf: usageOfReply,
         });

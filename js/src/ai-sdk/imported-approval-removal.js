@@ -17,7 +17,7 @@ import { startOfLastStep } from "./ui-message-parts.js";
  * @param {any} replyMessage as the frontend has it
  * @param {import("../types.js").Thread} thread
  */
-export function withoutOldApprovals(messages, replyMessage, { interrupts }) {
+export function withoutImportedApprovals(messages, replyMessage, { interrupts }) {
   const last = messages.at(-1);
   const userMessage = messages.at(-2);
   if (last?.id !== replyMessage.id || !userMessage) return undefined;

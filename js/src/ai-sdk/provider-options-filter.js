@@ -24,7 +24,7 @@ function withoutRole(part) {
  * summary has removed the older reasoning, as summaries do in runs from before cluster level 14.
  * @param {{ role: string, content: any[] }} message
  */
-export function withoutLooseIds(message) {
+export function withoutOrphanedItemIds(message) {
   if (message.role !== "assistant" || message.content.some(({ type }) => type === "reasoning")) return message;
   const content = message.content.map((part) =>
     part.providerOptions ? { ...part, providerOptions: withoutItemIds(part.providerOptions) } : part,

@@ -8,7 +8,7 @@ import { digest } from "../platform/digest.js";
 import { planFor } from "./chat-request-plan.js";
 import { ask, eventAt } from "./chat-runs.js";
 import { resumeOf, outputsIn } from "./frontend-decisions.js";
-import { withoutOldApprovals } from "./imported-approval-removal.js";
+import { withoutImportedApprovals } from "./imported-approval-removal.js";
 import { withRowVersion } from "./row-version.js";
 import { checkShownCalls } from "./stale-approvals.js";
 import { startOfLastStep } from "./ui-message-parts.js";
@@ -40,7 +40,7 @@ export async function sendDecisions(log, request, thread) {
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
 
   // Case 1: an imported chat ends with approvals that no run has requested. The reply continues without those calls.
-  const withoutImported = withoutOldApprovals(edited, replyMessage, thread);
+  const withoutImported = withoutImportedApprovals(edited, replyMessage, thread);
   if (withoutImported) {
     const { messages, branchPoint } = await rewrite.to(withoutImported.messages);
     const { parts, first } = withoutImported; // `first` has the chunks that remove the calls in the frontend, too

@@ -10,7 +10,7 @@ import { withTexts } from "../records/text-deduplication.js";
  * @param {any[]} events what the step has emitted
  * @returns {Recorded}
  */
-export function recall(stored, events) {
+export function restoreReply(stored, events) {
   /** @type {Recorded} */
   const recorded = withTexts(stored, events);
   return { ...recorded, parts: recorded.parts?.map((part) => restoredPart(part, events)) };

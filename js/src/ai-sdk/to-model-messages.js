@@ -6,7 +6,7 @@ import { hasSummary } from "../events.js";
 import { checkOptions } from "../options/option-checks.js";
 import { contentOf } from "./model-message-parts.js";
 import { PromptBuilder } from "./prompt-builder.js";
-import { withoutRoleOptions, withoutLooseIds } from "./provider-options-filter.js";
+import { withoutRoleOptions, withoutOrphanedItemIds } from "./provider-options-filter.js";
 import { toUIMessages } from "./to-ui-messages.js";
 import { defined } from "./ui-message-parts.js";
 
@@ -32,8 +32,8 @@ export async function toModelMessages(history, options) {
   }
   const lacksReasoning = hasLostReasoning(logged);
   const messages = prompt.messages().map(withoutRoleOptions);
-  // OpenAI rejects the item ids of a reply whose reasoning is missing, so `withoutLooseIds` removes them.
-  return lacksReasoning ? messages.map(withoutLooseIds) : messages;
+  // OpenAI rejects the item ids of a reply whose reasoning is missing, so `withoutOrphanedItemIds` removes them.
+  return lacksReasoning ? messages.map(withoutOrphanedItemIds) : messages;
 }
 
 /**

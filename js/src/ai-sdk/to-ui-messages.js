@@ -6,7 +6,7 @@
 // and ids, "answer" means a reply.
 import { markOf } from "./event-metadata.js";
 import { replyIdOf, withReplyId } from "./reply-identity.js";
-import { CallOutcomes, closed } from "./tool-call-parts.js";
+import { CallOutcomes, withFinalState } from "./tool-call-parts.js";
 import { userParts, replyParts, defined } from "./ui-message-parts.js";
 /** @import { History } from "../types.js" */
 /** @import { Mark } from "./event-metadata.js" */
@@ -165,7 +165,7 @@ function partsOfSteps(steps, isLast) {
       withPosition({ type: "step-start" }, { step: id }),
       ...parts
         .sort((a, b) => a.index - b.index)
-        .map(({ part, index }) => withPosition(defined(canWait ? part : closed(part)), { index })),
+        .map(({ part, index }) => withPosition(defined(canWait ? part : withFinalState(part)), { index })),
     ];
   });
 }

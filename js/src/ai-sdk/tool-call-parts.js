@@ -125,7 +125,7 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
  * nobody has denied. The result of that call can still come in a later model call.
  * @param {any} part
  */
-export function closed(part) {
+export function withFinalState(part) {
   const { toolCallId, state, approval, providerExecuted } = part;
   if (toolCallId === undefined || state.startsWith("output") || (providerExecuted && approval?.approved !== false))
     return part;

@@ -5,7 +5,7 @@
 // others. A *plan* compares that list with the log: which tool results are new, and which turns an edit replaces.
 import { readBranch, readThread } from "../cluster/history.js";
 import { isUser } from "../conversation/turns.js";
-import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
+import { approves, outdatedApprovalError } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
 import { readAndPlan, createRun } from "./submit-request.js";
 /** @import { Json, Nodes } from "../types.js" */
@@ -76,5 +76,5 @@ async function checkApprovals(nodes, threadId, { resume }, signal) {
   if (older.length === 0) return;
   const { runIds } = await readBranch(nodes, thread, { signal });
   const replaced = older.find(({ runId }) => !runIds.includes(runId));
-  if (replaced) throw outdatedApproval(replaced.interruptId);
+  if (replaced) throw outdatedApprovalError(replaced.interruptId);
 }

@@ -1,7 +1,7 @@
 // Finds the tool call that an approval is about, exactly as the approver has seen it. Later runs can change a call in
 // the conversation, so the call is read from the interrupted run.
 import { findCall } from "../conversation/call-ids.js";
-import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
+import { approves, outdatedApprovalError } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
 import { runPath } from "./api-paths.js";
 /** @import { History, Init, Json, Nodes } from "../types.js" */
@@ -35,7 +35,7 @@ export function checkBranch(interrupts, runIds, run) {
   const replaced = interrupts.find(
     (entry) => approves(resolutionOf(entry, run)?.payload) && !runIds.includes(entry.runId),
   );
-  if (replaced) throw outdatedApproval(replaced.interruptId);
+  if (replaced) throw outdatedApprovalError(replaced.interruptId);
 }
 
 /**

@@ -89,7 +89,7 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
  * @param {string[]} keys
  * @returns {LookUp<{ calls: Child[] }>}
  */
-export const lookUpCalls =
+export const lookUpChildCalls =
   (post, keys) =>
   async ({ code, message }, isUnknown) => {
     const unknownOutcome = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);

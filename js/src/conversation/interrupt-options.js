@@ -92,7 +92,7 @@ export const isApprovedBy = ({ byRunId, status, response }, runId) =>
  * Returns the error for the approval of a call that can no longer run, for example because its turn was replaced.
  * @param {string} interruptId
  */
-export const outdatedApproval = (interruptId) =>
+export const outdatedApprovalError = (interruptId) =>
   new RunlogError(
     "interrupt_outdated",
     [

@@ -12,7 +12,7 @@
 // AG-UI's *_CHUNK events have no START and END. The first chunk of a text opens a *stream*, later chunks may omit its
 // id, and most other events close it. So each side tracks its open streams (`ChunkStreams`), to know a chunk's text.
 import { ChunkStreams } from "./chunk-streams.js";
-import { divergedError, noticeOf } from "./event-comparison.js";
+import { divergedError, noticeFingerprintOf } from "./event-comparison.js";
 import { ParsedEvent } from "./parsed-event.js";
 import { UnmatchedEvents } from "./unmatched-events.js";
 
@@ -171,7 +171,7 @@ export class Alignment {
    */
   async #matchNotice(sent) {
     const unmatched = this.#unmatched;
-    const fingerprint = noticeOf(sent.event);
+    const fingerprint = noticeFingerprintOf(sent.event);
     if (unmatched.takeNotice(fingerprint)) return;
     if (this.#missing.length > 0) return this.#addMissing(sent);
     const offsetLimit = this.#nextOffset + searchEvents;

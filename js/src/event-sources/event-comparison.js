@@ -147,7 +147,7 @@ function valueOf(event, path) {
  * Returns a fingerprint that is the same for equal "notices", which are CUSTOM or RAW events.
  * @param {any} event
  */
-export const noticeOf = (event) =>
+export const noticeFingerprintOf = (event) =>
   canonicalJson([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
 
 /**

@@ -8,7 +8,7 @@
 //
 // An event that begins or ends a text is a *bound* of that text: no delta may move past it. So it also waits in the
 // queue of that text. In the names below, `stored` is an event of the log, and `sent` is one of the replay.
-import { differenceOf, divergedError, hintOf, noticeOf } from "./event-comparison.js";
+import { differenceOf, divergedError, hintOf, noticeFingerprintOf } from "./event-comparison.js";
 import { UnmatchedNotices } from "./unmatched-notices.js";
 import { UnmatchedTexts } from "./unmatched-texts.js";
 /** @import { ChunkStreams } from "./chunk-streams.js" */
@@ -59,7 +59,7 @@ export class UnmatchedEvents {
    */
   add(stored, sentStreams) {
     if (stored.kind === "notice") {
-      this.notices.add(noticeOf(stored.event), this.#lastSequence);
+      this.notices.add(noticeFingerprintOf(stored.event), this.#lastSequence);
       return;
     }
     if (stored.kind === "strict") this.#addStrict(stored);
@@ -86,7 +86,7 @@ export class UnmatchedEvents {
 
   /**
    * Removes an equal notice before the first strict event, and reports whether there was one.
-   * @param {string | undefined} fingerprint from `noticeOf`
+   * @param {string | undefined} fingerprint from `noticeFingerprintOf`
    */
   takeNotice(fingerprint) {
     return this.notices.takeBefore(fingerprint, this.#strict[0]?.sequence ?? Infinity);

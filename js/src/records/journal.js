@@ -8,7 +8,7 @@ import { epochsPerCycle } from "../lease/held-run.js";
 import { isTransient } from "../cluster/request-failures.js";
 import { hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
-import { UnfinishedSteps } from "./steps-of-earlier-resumes.js";
+import { EarlierRunSteps } from "./steps-of-earlier-resumes.js";
 import { usageByModel } from "./terminal-event.js";
 import { eventsPath, isFirstResume, parseRow, recordsPath } from "./journal-requests.js";
 import { RecordedToolCalls } from "./recorded-tool-calls.js";
@@ -54,7 +54,7 @@ export class Journal {
   /** The step records of this run and of the retried runs. */
   past = new StepHistory();
   /** The steps of the earlier runs. */
-  earlier = new UnfinishedSteps([]);
+  earlier = new EarlierRunSteps([]);
   toolCalls = new RecordedToolCalls();
   /**
    * The tokens of all attempts of this run, on all its hosts.
@@ -170,7 +170,7 @@ export class Journal {
     const [{ earlier }] = pages;
     // `read` can call this method several times. Only the first successful call adds the run's own records.
     if (!this.clusterHasRecords) this.#addPages(pages);
-    this.earlier = new UnfinishedSteps(earlier ?? []);
+    this.earlier = new EarlierRunSteps(earlier ?? []);
     this.clusterHasRecords = true;
     // The node finds the earlier runs by the decisions in RUN_STARTED. So the list counts only if the log had that
     // event.

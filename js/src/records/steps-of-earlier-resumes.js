@@ -21,7 +21,7 @@
  * The steps of the earlier runs. Those runs have not finished, but a step can have its result. A tool is found by its
  * tool call id, and any other step by its name.
  */
-export class UnfinishedSteps {
+export class EarlierRunSteps {
   /** @type {EarlierStep[]} */
   #tools;
   #others;

@@ -28,7 +28,7 @@ const recordBytes = 8000;
  * @param {unknown} value
  * @param {string[]} events
  */
-export function needsSharing(value, events) {
+export function needsReferences(value, events) {
   if (!events.some(({ length }) => length > longText)) return false;
   const bytesOf = (/** @type {string | undefined} */ json) => new TextEncoder().encode(json).length;
   const sizes = [bytesOf(JSON.stringify(value)) + recordBytes, ...events.map(bytesOf)];

@@ -7,7 +7,7 @@ import { callIn, resolutionOf } from "../cluster/interrupt-call-lookup.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits-check.js";
 import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/api-paths.js";
-import { approves, outdatedApproval, denies } from "../conversation/interrupt-options.js";
+import { approves, outdatedApprovalError, denies } from "../conversation/interrupt-options.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { warnOnce } from "../warnings.js";
@@ -30,7 +30,7 @@ import { warnOnce } from "../warnings.js";
  * Returns the value of a call's arguments, or their text if that is not JSON.
  * @param {string} args
  */
-export const inputIn = (args) => tryParseJson(args || "{}") ?? args;
+export const parseCallArguments = (args) => tryParseJson(args || "{}") ?? args;
 
 /**
  * Tracks the approved calls that a run must execute. An agent can have several loops, so a skipped call shows only at
@@ -77,7 +77,7 @@ export class ApprovedCalls {
       // whole thread. If the interrupt is not there either, its run was deleted.
       const thread = await readThread(this.#nodes, this.#heldRun.threadId, this.#requestOptions);
       const outdated = approvalMissingFrom(thread.interrupts, run, isYes);
-      if (outdated) throw this.#fail(outdatedApproval(outdated.interruptId));
+      if (outdated) throw this.#fail(outdatedApprovalError(outdated.interruptId));
     }
 
     /** @type {ApprovedCall[]} */
@@ -116,7 +116,7 @@ export class ApprovedCalls {
    * @param {ApprovedCall} call
    */
   reject({ interrupt }) {
-    return this.#fail(outdatedApproval(interrupt.id));
+    return this.#fail(outdatedApprovalError(interrupt.id));
   }
 
   /**
@@ -145,7 +145,7 @@ export class ApprovedCalls {
    */
   checkGiven(call, { name, input }, equivalentInputs) {
     const versions = [call, ...call.logged];
-    const allowedInputs = [...versions.map((version) => inputIn(version.arguments)), ...equivalentInputs];
+    const allowedInputs = [...versions.map((version) => parseCallArguments(version.arguments)), ...equivalentInputs];
     const hasSameName = versions.some((version) => version.name === name);
     const equalsInput = (/** @type {unknown} */ allowed) =>
       allowed !== undefined && canonicalJson(allowed) === canonicalJson(input);
@@ -169,7 +169,7 @@ export class ApprovedCalls {
     );
     for (const { id, name, interrupt, isClosed } of remaining) {
       // The call is gone or has a denial as its result, so it could not have run.
-      if (isClosed) throw outdatedApproval(interrupt.id);
+      if (isClosed) throw outdatedApprovalError(interrupt.id);
       const hasResult = messages.some(({ toolCallId }) => toolCallId === id);
       if (hasResult) continue;
       const advice = `Give invoke that tool, and neither messages nor prompt. Then approve the interrupt ${interrupt.id} again, or cancel it.`;

@@ -8,7 +8,7 @@ import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { digest } from "../platform/digest.js";
 import { usageByModel } from "../records/terminal-event.js";
-import { needsSharing, withReferences } from "../records/text-deduplication.js";
+import { needsReferences, withReferences } from "../records/text-deduplication.js";
 import { instructionsIn } from "../records/model-instructions.js";
 import { usageOf } from "./argument-checks.js";
 import { markSymbol } from "./scope.js";
@@ -198,7 +198,7 @@ export class Attempt {
    * @param {T} value
    */
   fitted(value) {
-    if (!needsSharing(value, [...this.#endEvents(), ...this.#events])) return value;
+    if (!needsReferences(value, [...this.#endEvents(), ...this.#events])) return value;
     // A reference can point only to an emitted event, because a new host gets no others. So emit the ENDs now.
     this.#events.push(...this.#endEvents());
     for (const message of this.#messages.values()) message.isEnded = true;

@@ -1,6 +1,6 @@
 // `run.call` and `run.defer` create child runs. An agent can start thousands of them at once, so this file batches them
 // into few requests. Each child has an idempotency key, so a new host that repeats a call finds the same child.
-import { lookUpCalls } from "../cluster/rejections.js";
+import { lookUpChildCalls } from "../cluster/rejections.js";
 import { turn } from "../platform/timers.js";
 
 /**
@@ -52,7 +52,7 @@ export class ChildCalls {
       const batch = this.#unsent.splice(0, this.#nextBatchSize());
       try {
         // If a proxy rejects the request, an earlier attempt may still have created the children. `lookUp` finds out.
-        const lookUp = lookUpCalls(
+        const lookUp = lookUpChildCalls(
           (init) => this.#heldRun.request("/calls", init),
           batch.map(({ key }) => key),
         );

@@ -114,7 +114,7 @@ async function throwUnlessAwaited(task) {
  * @param {Promise<unknown>} outcome
  * @param {import("./wait-scheduler.js").Waits} waits
  */
-export function endingWith(task, signal, outcome, waits) {
+export function rejectingOnAbort(task, signal, outcome, waits) {
   const { scope, name } = task;
   // `ready` resolves when steps can begin. Only then is `scope.past` known, which has the records of earlier hosts.
   const ready = scope.ready();
@@ -135,7 +135,7 @@ export function endingWith(task, signal, outcome, waits) {
  * agent's own signal can abort the inbox before that.
  * @param {Task} task
  */
-export async function abortedEarlier({ scope }) {
+export async function rejectAsAbortedEarlier({ scope }) {
   await scope.order.replayed().then(turn);
   throw new DOMException("The inbox was aborted on an earlier host.", "AbortError");
 }

@@ -7,7 +7,7 @@ import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
 import { decideRelease, waitsForChildren, waitsOnlyForAbortableInboxes } from "./idle-release.js";
-import { WaitGroup } from "./wait-group.js";
+import { WorkCounter } from "./wait-group.js";
 /** @import { HeldRun, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./wait-scheduler.js" */
 
@@ -28,7 +28,7 @@ export class OpenSteps {
    */
   #busy = new Set();
   /** Counts the open steps that have a stored result. They are not in `#busy`. */
-  replaying = new WaitGroup();
+  replaying = new WorkCounter();
   /** @type {Map<Task, Wait>} */
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */

@@ -18,7 +18,7 @@ export class PendingSteps {
 
   /**
    * @param {string} runId
-   * @param {import("./wait-group.js").WaitGroup} replaying counts the pending steps that have a stored result
+   * @param {import("./wait-group.js").WorkCounter} replaying counts the pending steps that have a stored result
    */
   constructor(runId, replaying) {
     this.#runId = runId;

@@ -3,7 +3,7 @@
 import { ReplayOrder } from "../records/replay-order.js";
 import { reorderedText, withoutNumber } from "../records/same-name-warning.js";
 import { warnOnce } from "../warnings.js";
-import { checkReplay } from "./slow-replay-warning.js";
+import { warnIfReplayIsSlow } from "./slow-replay-warning.js";
 import { escaped } from "./step-names.js";
 /** @import { Parts, Scope } from "../types.js" */
 
@@ -19,7 +19,7 @@ export function createReplayOrder({ heldRun, journal, halt }, scope, entered) {
   // `test` is set if the replay only checks the agent's code. With `onlyReads`, it stops before any new work.
   const { runId, test } = heldRun;
   const localName = (/** @type {string} */ step) => step.slice(prefix.length);
-  const warnIfSlow = () => checkReplay(runId, past.size, performance.now() - journal.firstPageAt);
+  const warnIfSlow = () => warnIfReplayIsSlow(runId, past.size, performance.now() - journal.firstPageAt);
   const warnOfReordering = (/** @type {string} */ step) =>
     warnOnce(`run ${runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(localName(step))}`);
   const isAgentScope = !scope.outer;

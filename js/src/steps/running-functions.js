@@ -2,7 +2,7 @@
 //
 // A function cannot be killed. After a timeout, or when the host stops, its attempt ends at once, but the function may
 // continue. So attempts and functions are counted separately.
-import { WaitGroup } from "./wait-group.js";
+import { WorkCounter } from "./wait-group.js";
 /** @import { Attempt, Parts } from "../types.js" */
 /** @import { AttemptState } from "./step-runner.js" */
 
@@ -10,7 +10,7 @@ export class RunningFunctions {
   #parts;
   attemptsInProgress = 0;
   /** The functions that have not returned, also after their attempt has ended. */
-  unreturned = new WaitGroup();
+  unreturned = new WorkCounter();
   /**
    * The tool calls whose tools run, or ran when the host stopped.
    * @type {Set<string>}

@@ -10,7 +10,7 @@ import { LateCalls } from "./calls-after-stop.js";
 import { CodeChanges } from "./code-changes.js";
 import { stepMethodsOf } from "./step-methods.js";
 import { StepNumbers, escaped } from "./step-names.js";
-import { WaitGroup } from "./wait-group.js";
+import { WorkCounter } from "./wait-group.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
@@ -77,7 +77,7 @@ export class Scope {
    */
   ended;
   /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
-  replaying = new WaitGroup();
+  replaying = new WorkCounter();
   /** Rejects the steps that are called after the scope has stopped. */
   refusals = new LateCalls();
   /**

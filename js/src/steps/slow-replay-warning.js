@@ -17,7 +17,7 @@ const warned = new Set();
  * @param {number} steps
  * @param {number} ms
  */
-export function checkReplay(runId, steps, ms) {
+export function warnIfReplayIsSlow(runId, steps, ms) {
   if (ms <= slowMs || steps < manySteps || warned.has(runId)) return;
   warned.add(runId);
   if (warned.size > maxRuns) warned.delete(warned.values().next().value ?? ""); // the oldest

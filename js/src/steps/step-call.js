@@ -10,7 +10,7 @@ import { RunlogError } from "../errors.js";
 import { isBound } from "../runtime/async-context.js";
 import { SharedNames } from "../runtime/determinism-warnings.js";
 import { Abandoned } from "./errors.js";
-import { abortedEarlier, endingWith } from "./inbox.js";
+import { rejectAsAbortedEarlier, rejectingOnAbort } from "./inbox.js";
 /** @import { Attempt, Finished, Parts, Scope, Usage } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
 
@@ -79,7 +79,7 @@ export class StepCalls {
     this.#sharedNames.watch(task, outcome);
     const ended = steps.track(outcome, task);
 
-    const abortable = inboxSignal ? endingWith(task, inboxSignal, outcome, waits) : outcome;
+    const abortable = inboxSignal ? rejectingOnAbort(task, inboxSignal, outcome, waits) : outcome;
     const returned = pendingIfAbandoned(task, abortable);
     // An inbox can lose a race against this step, so the scope's race detection follows it.
     const reportEnd = scope.races.watch(task, returned);
@@ -101,7 +101,7 @@ export class StepCalls {
     // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
     // never returns.
     if (scope.past.isCancelled(name))
-      return task.awaited?.signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
+      return task.awaited?.signal ? rejectAsAbortedEarlier(task) : Promise.reject(new Abandoned());
     return this.#parts.openSteps.during(task, () =>
       record ? this.#storedOutcome(task, record) : this.#performer.perform(task, beginFields),
     );

@@ -1,7 +1,7 @@
 /**
  * Counts work in progress, like Go's sync.WaitGroup. Unlike a set of promises, it costs nothing until somebody waits.
  */
-export class WaitGroup {
+export class WorkCounter {
   size = 0;
   /** @type {Array<(value: void) => void>} */
   #waiting = [];

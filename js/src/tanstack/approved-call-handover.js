@@ -4,7 +4,7 @@
 //
 // TanStack has two forms of messages. Model messages have `toolCalls`, and UI messages have `parts`.
 import { tryParseJson } from "../json.js";
-import { inputIn } from "../steps/approved-call-checks.js";
+import { parseCallArguments } from "../steps/approved-call-checks.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-call-checks.js" */
 /** @import { Json } from "../types.js" */
 
@@ -54,7 +54,7 @@ export function checkGivenCall(approved, call, messages) {
   // A model message has the name and the arguments in `function`, and a UI message has them in the part itself.
   const { name, arguments: args } = firstCopy.function ?? firstCopy;
   // Two more inputs are allowed: the one that the interrupt has shown, and the approver's edit.
-  approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
+  approved.checkGiven(call, { name, input: parseCallArguments(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }
 
 /**

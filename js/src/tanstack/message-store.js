@@ -4,7 +4,7 @@
 // TanStack does not save the unfinished reply of a run that was stopped or lost. `loadThread` adds it from the run's
 // log, until a save supersedes it. That save and all later ones name the run in their field `replaces`.
 import { SavedThreads, planSave, textsOf } from "./message-saves.js";
-import { lastRun, merge, unsavedMessages } from "./unsaved-reply-recovery.js";
+import { lastRun, mergeUnsavedMessages, unsavedMessages } from "./unsaved-reply-recovery.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**
@@ -19,7 +19,7 @@ export function messageStore(log, prefix) {
     async loadThread(threadId) {
       // `lastRun` is the thread's newest run that has left the queue.
       const [{ messages, replaces }, run] = await Promise.all([threads.load(threadId), lastRun(log, threadId)]);
-      return run && run.runId !== replaces ? merge(messages, await unsavedMessages(log, run)) : messages;
+      return run && run.runId !== replaces ? mergeUnsavedMessages(messages, await unsavedMessages(log, run)) : messages;
     },
 
     /** @type {(threadId: string, messages: any[]) => Promise<void>} */

@@ -19,7 +19,7 @@ const beginsWithinMs = 5000;
  *   `snapshot`). `offset` is where a reader resumes
  * @returns {ReturnType<import("../../tanstack.js").RunlogPersistence["durability"]>}
  */
-export function runLog(log, run, { attach = false, offset }) {
+export function streamDurability(log, run, { attach = false, offset }) {
   const { runId, from } = typeof run === "string" ? { runId: run, from: offset ?? null } : positionOf(run, offset);
   /**
    * Notices are CUSTOM and RAW chunks. These have come before the run can be opened, and are written after RUN_STARTED.

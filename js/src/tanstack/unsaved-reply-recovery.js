@@ -39,7 +39,7 @@ export async function unsavedMessages(log, { runId, status }) {
  * @param {any[]} saved
  * @param {any[]} logged the messages from the run's log
  */
-export function merge(saved, logged) {
+export function mergeUnsavedMessages(saved, logged) {
   const merged = [...saved];
   const lastUserIndex = saved.findLastIndex(({ role }) => role === "user");
   /**

@@ -6,7 +6,7 @@
 // In all functions, `got` is from the trial under test, and `wanted` is from the trial that `baseline` names. A run's
 // `who` names it in messages, and is the same in both trials. A `line` is a location in the user's code, or empty.
 import { isDeepStrictEqual } from "node:util";
-import { cut, firstChange, printed, without } from "./value-diff.js";
+import { cut, firstDifference, printed, without } from "./value-diff.js";
 /** @import { Report, RunReport } from "./trial-report.js" */
 
 /** @typedef {{ text: string, advice?: string }} Difference */
@@ -127,7 +127,7 @@ function differenceInOutcome(got, wanted, baseline) {
   const statusOf = (/** @type {RunReport} */ { status, error }) => (error ? `${status} (${cut(error)})` : status);
   if (got.status !== wanted.status || got.code !== wanted.code)
     return `The status is ${statusOf(got)}, but ${statusOf(wanted)} ${baseline}.`;
-  const change = firstChange(got.result, wanted.result);
+  const change = firstDifference(got.result, wanted.result);
   if (!change) return undefined;
   const { path } = change;
   return `The result${path && ` at ${path}`} is ${printed(change.got)}, but ${printed(change.wanted)} ${baseline}.`;

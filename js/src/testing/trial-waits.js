@@ -35,7 +35,7 @@ export function isAboutToWork(run, { heldRuns, servedAgents }) {
  * @param {number} now as `performance.now` gives it
  * @param {number} aheadMs how far the time of the log is ahead of that
  */
-export function dueTimesOf(openRuns, heldRuns, now, aheadMs) {
+export function msUntilDue(openRuns, heldRuns, now, aheadMs) {
   const sleeps = heldRuns.flatMap(
     ({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? [],
   );

@@ -10,7 +10,7 @@ import { isSource } from "../event-sources/source-iteration.js";
 import { stepsSymbol } from "../steps/scope.js";
 import { InterruptResumer } from "./interrupt-resumer.js";
 import { TrialHosts } from "./trial-hosts.js";
-import { dueTimesOf, isAboutToWork, obstacleOf, onlyWaits } from "./trial-waits.js";
+import { msUntilDue, isAboutToWork, obstacleOf, onlyWaits } from "./trial-waits.js";
 import { directFetch } from "./unmocked-fetch.js";
 /** @import { Agent, CrashTestOptions, Effect } from "../../testing.js" */
 /** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
@@ -107,7 +107,7 @@ export class Trial {
     // Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
     await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
-    const dueInMs = dueTimesOf(open, heldRuns, since, aheadMs); // for each sleep and each timeout
+    const dueInMs = msUntilDue(open, heldRuns, since, aheadMs); // for each sleep and each timeout
     this.#idle = { dueAt: since + Math.min(...dueInMs), hasRace: dueInMs.length > 1, runs, since, changes };
     return this.isStillIdle ? this.#idle : undefined;
   }

@@ -10,7 +10,7 @@ const maxChars = 300;
  * @param {any} wanted
  * @returns {{ path: string, got: unknown, wanted: unknown } | undefined}
  */
-export function firstChange(got, wanted, path = "") {
+export function firstDifference(got, wanted, path = "") {
   if (isDeepStrictEqual(got, wanted)) return undefined;
   const areAlike =
     [got, wanted].every((value) => typeof value === "object" && value !== null) &&
@@ -18,7 +18,7 @@ export function firstChange(got, wanted, path = "") {
   if (!areAlike) return { path, got, wanted };
   const name = Object.keys({ ...wanted, ...got }).find((name) => !isDeepStrictEqual(got[name], wanted[name]));
   if (name === undefined) return { path, got, wanted };
-  return firstChange(got[name], wanted[name], path + (Array.isArray(got) ? `[${name}]` : `.${name}`));
+  return firstDifference(got[name], wanted[name], path + (Array.isArray(got) ? `[${name}]` : `.${name}`));
 }
 
 /**

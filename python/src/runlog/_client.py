@@ -70,7 +70,7 @@ from ._typed import (
     TypedAgent,
     agent_of_id,
     name_of_agent,
-    read_returned,
+    read_typed_result,
     typed_id,
 )
 from ._values._unset_fields import can_have_unset, restore_unset
@@ -631,7 +631,7 @@ class Client:
         """
         agent = agent_of_id(run_id) if agent is None else agent
         run = await read_completed(self._nodes, self._tenant.in_cluster(run_id), name_of_agent(agent))
-        result = read_returned(run.get("result"), agent)
+        result = read_typed_result(run.get("result"), agent)
         if isinstance(agent, TypedAgent) and can_have_unset(result):
             restore_unset(result, await read_unset_of_result(self._nodes, run))
         return result

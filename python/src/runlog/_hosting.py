@@ -19,7 +19,7 @@ from ._lease._held_run import HeldRun
 from ._run import Agent, Run, run_of_agent
 from ._run_end_delay import delay_end
 from ._run_ending import build_completion, finish_steps, store_failure
-from ._run_release import leave
+from ._run_release import leave_stopped_run
 from ._run_startup import start_up
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
@@ -163,7 +163,7 @@ class Hosting:
         return self._ending
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
-        stop = await leave(self._hosted, work)
+        stop = await leave_stopped_run(self._hosted, work)
         return Outcome(self._held_run.run_id, stop.status, error=stop.error)
 
     async def _clean_up(self) -> None:

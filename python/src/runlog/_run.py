@@ -35,7 +35,7 @@ from ._typed import (
     Result,
     TypedAgent,
     input_fields,
-    read_returned,
+    read_typed_result,
     without_unset,
 )
 from ._values._unset_fields import restore_unset
@@ -300,7 +300,7 @@ class Run(Generic[RunInput]):
         """
         fields = _child_fields(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
         returned, unset = await self._on_host(call_child(self._execution, name, fields))
-        result = read_returned(returned, agent)
+        result = read_typed_result(returned, agent)
         restore_unset(result, unset)
         return result
 

@@ -15,7 +15,7 @@ from ._errors import RunlogError
 from ._events import EXPECTS, NEEDS, UNSET, step_record, with_metadata
 from ._hosted_run import HostedRun
 from ._lease._append_sender import REJECTIONS
-from ._records._failures import failure_of
+from ._records._failures import run_failure_record
 from ._records._terminal_event import error_event, finished_event, usage_field
 from ._runtime._determinism_warnings import check_interrupts
 from ._steps._earlier_tool_results import publish_results_at_end
@@ -72,7 +72,7 @@ async def store_failure(hosted: HostedRun, failure: Exception) -> None:
         hosted.execution.provisional_texts.withdraw()  # the live text of unfinished work leaves the transcript
     if hosted.journal:  # the run's step records were read, so all nodes are new enough to hide them from readers
         try:
-            record = step_record(failure_of(failure, hosted.held_run.run_id))
+            record = step_record(run_failure_record(failure, hosted.held_run.run_id))
             return await hosted.writer.end(record, error_event(failure) | _usage(hosted))
         except RunlogError as error:
             if error.code not in REJECTIONS:

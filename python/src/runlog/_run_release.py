@@ -36,7 +36,7 @@ class Stop(NamedTuple):
     error: RunlogError | None = None
 
 
-async def leave(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Stop:
+async def leave_stopped_run(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Stop:
     """Stops the run unless it has stopped already, and returns when this host has nothing more to tell the cluster."""
     hosted.held_run.release()  # only sets the reason `released`, if there is no reason yet
     reason = hosted.held_run.stopped.result()

@@ -171,7 +171,7 @@ def read_input(data: JsonObject, agent: AnyAgent | None) -> Any:
     return from_json({name: part for name, part in data.items() if name != "resume"}, agent._input, location)
 
 
-def read_returned(data: Any, agent: AnyAgent | None) -> Any:
+def read_typed_result(data: Any, agent: AnyAgent | None) -> Any:
     """Returns a result with its declared type."""
     return from_json(data, agent._result, f"the result of {agent.name}") if isinstance(agent, TypedAgent) else data
 

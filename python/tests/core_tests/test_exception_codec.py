@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 import runlog
-from runlog._records._failures import error_fields, error_of, failure_of
+from runlog._records._failures import error_fields, error_of, run_failure_record
 
 if sys.version_info < (3, 11):
     from exceptiongroup import ExceptionGroup
@@ -119,7 +119,7 @@ def test_an_outer_step_repeats_the_cause_and_names_the_inner_one() -> None:
     for outer in (error_of(record, "run", inner), error_of(record, "run")):
         assert (outer.cause, outer.code, outer.run_id) == (inner.cause, "step_timeout", "child")
         assert isinstance(outer.__cause__, KeyError)
-        assert failure_of(outer, "run")["by"] == ["outer#1"]
+        assert run_failure_record(outer, "run")["by"] == ["outer#1"]
 
 
 def test_a_failure_names_the_steps_in_its_exception() -> None:
@@ -127,5 +127,5 @@ def test_a_failure_names_the_steps_in_its_exception() -> None:
     wrapper = RuntimeError()
     wrapper.__cause__, wrapper.__context__, b.__context__ = b, c.__cause__, behind_b
     of_other_run = error_of(stored(KeyError()), "another run")
-    record = failure_of(ExceptionGroup("tasks", [a, wrapper, of_other_run]), "run")
+    record = run_failure_record(ExceptionGroup("tasks", [a, wrapper, of_other_run]), "run")
     assert (record["by"], record["failure"]["cause"]["message"]) == (["a#1", "b#1", "c#1"], "'a'")

@@ -13,7 +13,7 @@ import pydantic
 import pytest
 
 import runlog
-from runlog._typed import input_to_json, read_input, read_returned, result_to_json
+from runlog._typed import input_to_json, read_input, read_typed_result, result_to_json
 from runlog._values._step_results import ResultCodec
 from runlog._warnings import _warned
 from stage import Stage
@@ -152,7 +152,7 @@ def test_a_value_that_would_change_is_rejected(value: Any, annotation: Any) -> N
 def test_a_value_gets_its_annotated_class(value: Any, annotation: Any, arrived: Any) -> None:
     agent = agent_for(annotation)
     as_input = read_input(input_to_json(agent._input(value), agent), agent).value
-    for got in (as_input, read_returned(result_to_json(value, agent), agent)):
+    for got in (as_input, read_typed_result(result_to_json(value, agent), agent)):
         assert (type(got), repr(got)) == (type(arrived), repr(arrived))
 
 

@@ -18,7 +18,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from runlog.openai_agents._nested_agents import watch_runner
+from runlog.openai_agents._nested_agents import install_runner_wrapper
 from stage import INTERRUPTED, Stage
 
 Copy = Callable[[Any], Any]
@@ -49,7 +49,7 @@ def library(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
     def install(of_agent: Copy, of_option: Copy = copy.copy, *, late: bool = False) -> None:
         monkeypatch.setattr(agents.run, "DEFAULT_AGENT_RUNNER", agents.run.AgentRunner())
         if late:
-            watch_runner()
+            install_runner_wrapper()
         runner = agents.run.get_default_agent_runner()
         run = runner.run
 

@@ -49,7 +49,7 @@ async def read_events(
             return
 
 
-async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelope], int]:
+async def read_events_without_records(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelope], int]:
     """Returns a run's events without its step records, and its tail. Only an older node includes the step records."""
     found: list[EventEnvelope] = []
     offset = 0

@@ -23,7 +23,7 @@ def is_model_call(name: str) -> bool:
     return bool(_MODEL_CALL.fullmatch(name.rpartition("/")[2]))
 
 
-class Replies:
+class RecordedModelCalls:
     """The recorded model calls of one scope.
 
     The function of a step may drop the model calls at the end of its records, because no other step has acted on their

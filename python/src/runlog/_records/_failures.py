@@ -84,7 +84,7 @@ def timeout_fields(error: TimeoutError, *, repeat: bool) -> JsonObject:
     return outcome | {"code": STEP_TIMEOUT}
 
 
-def failure_of(error: BaseException, run_id: str) -> JsonObject:
+def run_failure_record(error: BaseException, run_id: str) -> JsonObject:
     """Returns the step record about the exception with which a run has failed."""
     error = original_of(error)
     failure = cause_of(error) | {"stack": _stack_of(error)}
@@ -95,7 +95,7 @@ def failure_of(error: BaseException, run_id: str) -> JsonObject:
     return {"failure": _with_public(failure, error)} | _by_field(error, run_id)
 
 
-def public_in(error: BaseException) -> JsonObject | None:
+def public_error_in(error: BaseException) -> JsonObject | None:
     """Returns the `code` and `message` of the outermost PublicError in an exception, also in a step or in a child.
 
     A `__context__` does not count, because the program has handled that error.
@@ -109,7 +109,7 @@ def public_in(error: BaseException) -> JsonObject | None:
     return None
 
 
-def refusal_in(error: BaseException) -> str | None:
+def too_large_message_in(error: BaseException) -> str | None:
     """Returns runlog's own error message, if runlog has rejected a value as too large, also in a step or a child."""
     return (_cause_of_step_in(error) or cause_of(error)).get("refusal")
 
@@ -162,7 +162,7 @@ def has_failed_a_step(error: BaseException) -> bool:
 def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
     """Returns a stored cause whose field `public` describes the PublicError in `error`, or is absent without one."""
     private = {name: value for name, value in cause.items() if name != "public"}
-    if public := public_in(error):
+    if public := public_error_in(error):
         return private | {"public": public}
     return private
 

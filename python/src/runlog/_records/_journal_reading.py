@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from .._api_types import EventEnvelope, JsonObject, StepRecordRow
 from .._cluster._nodes import Nodes
-from .._cluster._run_reads import read_input, read_other_events
+from .._cluster._run_reads import read_input, read_events_without_records
 from .._cluster._step_record_reads import StepRecords, read_step_records
 from .._events import WITHDRAWN
 from .._lease._held_run import HeldRun, lease_number_of
@@ -65,7 +65,7 @@ async def _read_events(nodes: Nodes, held_run: HeldRun, journal: Journal) -> _Ru
             "input": claim["input"],
         }
         return _RunEvents()
-    envelopes, tail = await read_other_events(nodes, held_run.run_id)
+    envelopes, tail = await read_events_without_records(nodes, held_run.run_id)
     events = _index_events(journal, envelopes, tail)
     if held_run.is_retry and journal.started:  # a retry has the input of the first run that it repeats
         journal.started["input"] = claim.get("input") or await read_input(nodes, held_run.first_run_id)

@@ -11,7 +11,7 @@ When the list is empty, the host has caught up. New results are then also handed
 
 Two kinds of recorded steps need not be called again:
 
-- A *dropped* model call: a deploy has changed the prompt, and no later step has used the old reply. `Replies` knows
+- A *dropped* model call: a deploy has changed the prompt, and no later step has used the old reply. `RecordedModelCalls` knows
   which calls may be dropped.
 - An *optional* result: the retry of a run has inherited it from the failed run. `OptionalResults` orders these.
 """
@@ -22,7 +22,7 @@ from collections.abc import Callable, Sequence
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from ._dropped_model_calls import Replies, is_model_call
+from ._dropped_model_calls import RecordedModelCalls, is_model_call
 from ._event_loop_turns import after_reactions, after_turns, has_work, let_code_run
 from ._fatal_state import FatalState
 from ._retry_optional_results import OptionalResults
@@ -50,7 +50,7 @@ class ReplayOrder(StepsByName):
     """
 
     def __init__(
-        self, entries: Sequence[HistoryEntry], replies: Replies, fatal: FatalState, on_reordered: Callable[[str], None]
+        self, entries: Sequence[HistoryEntry], replies: RecordedModelCalls, fatal: FatalState, on_reordered: Callable[[str], None]
     ) -> None:
         super().__init__(entries)
         self.replies = replies

@@ -11,7 +11,7 @@ from a failed run that this run retries, and the code need not call its step aga
 from collections.abc import Sequence
 
 from .._api_types import JsonObject
-from ._dropped_model_calls import Replies
+from ._dropped_model_calls import RecordedModelCalls
 from ._event_loop_turns import let_code_run
 from ._remaining_history import RemainingHistory
 from ._scope_history import HistoryEntry
@@ -23,7 +23,7 @@ class StepsByName:
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
-        self.replies = Replies()
+        self.replies = RecordedModelCalls()
         """The recorded model calls of this scope."""
         self.change_markers: dict[str, bool] = {}
         """The results of `Run.changed` in this scope, by step name."""

@@ -6,7 +6,7 @@ While the agent works, it collects "notes" for RUN_FINISHED. A note is a dict wi
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import with_metadata
-from ._failures import public_in, refusal_in
+from ._failures import public_error_in, too_large_message_in
 
 # The texts of these errors come from runlog and have no user data, so readers may see them.
 _PUBLIC_CODES = (
@@ -53,10 +53,10 @@ def error_event(error: Exception) -> JsonObject:
         return {"type": "RUN_ERROR", "message": message, "code": error.code}
     if isinstance(error, RunlogError) and error.code in _PUBLIC_CODES:
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
-    if public := public_in(error):
+    if public := public_error_in(error):
         return {"type": "RUN_ERROR", **public}
-    # `refusal_in` returns runlog's own message if runlog has rejected a value as too large.
-    return {"type": "RUN_ERROR", "message": refusal_in(error) or "The agent failed.", "code": "agent_failed"}
+    # `too_large_message_in` returns runlog's own message if runlog has rejected a value as too large.
+    return {"type": "RUN_ERROR", "message": too_large_message_in(error) or "The agent failed.", "code": "agent_failed"}
 
 
 def _sum_by_model(calls: list[JsonObject]) -> list[JsonObject]:

@@ -20,7 +20,7 @@ from .._errors import Exited
 from .._lease._held_run import HeldRun
 from .._step import Attempt, current_attempt
 from ._determinism_warnings import marking_unordered_task
-from ._exit_guard import disown, is_accident, keep
+from ._exit_guard import disown, is_accident, keep_alive
 from ._lost_race_detection import watch_races
 
 current_run: ContextVar[HeldRun | None] = ContextVar("runlog_run", default=None)
@@ -43,7 +43,7 @@ def this_task() -> asyncio.Task[Any]:
     return task
 
 
-def cancels() -> int | None:
+def cancel_count() -> int | None:
     """Returns how often the current task was cancelled, if that is known."""
     task = asyncio.current_task()
     if sys.version_info >= (3, 11):
@@ -84,8 +84,8 @@ async def freeze() -> NoReturn:
     task = this_task()
     if isinstance(work := task.get_coro(), _Guarded):
         work.is_frozen = True
-        # Garbage collection would close the coroutine, and so run its code again. `keep` holds a reference to it.
-        keep(work)
+        # Garbage collection would close the coroutine, and so run its code again. `keep_alive` holds a reference to it.
+        keep_alive(work)
         task.cancel()
     else:
         disown(task)  # the end of asyncio.run does not wait for it

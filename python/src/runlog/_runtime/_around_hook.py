@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from .._cluster._nodes import logger
 from .._lease._held_run import HeldRun
 from .._step import Attempt
-from ._agent_tasks import cancels
+from ._agent_tasks import cancel_count
 from ._exit_guard import is_accident
 
 T = TypeVar("T")
@@ -66,7 +66,7 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
         return value
     finally:
         # Count the cancels of this task so far. That tells a new cancel from a CancelledError that the hook raises.
-        cancels_before = cancels()
+        cancels_before = cancel_count()
         try:
             await stack.__aexit__(*_details_of(raised))
         except BaseException as error:
@@ -90,7 +90,7 @@ async def _enter(manager: object) -> AsyncExitStack:
 def _is_failure_of_hook(error: BaseException, cancels_before: int | None) -> bool:
     """Returns False for a real request to stop, such as a cancel or KeyboardInterrupt."""
     if isinstance(error, asyncio.CancelledError):  # if nobody has cancelled the task meanwhile, the hook has raised it
-        return cancels_before is not None and cancels_before == cancels()
+        return cancels_before is not None and cancels_before == cancel_count()
     return is_accident(error)
 
 

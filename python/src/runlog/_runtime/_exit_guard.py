@@ -1,7 +1,7 @@
 """Keeps user code from ending the host's process by accident, and from keeping that process alive.
 
 A host serves many runs. So `sys.exit()` in one tool must fail only that tool (`is_accident`, `contain_exits`). And a
-task that ignores its cancel must not block the shutdown (`disown`, `keep`).
+task that ignores its cancel must not block the shutdown (`disown`, `keep_alive`).
 """
 
 import asyncio
@@ -45,12 +45,12 @@ async def contain_exits(work: Awaitable[T]) -> T:
 def disown(task: asyncio.Task[Any]) -> None:
     """Lets a task go on, but the end of asyncio.run does not wait for it."""
     if task not in _unfinished:
-        keep(task)
+        keep_alive(task)
         task.add_done_callback(_unfinished.discard)
         asyncio.tasks._unregister_task(task)
 
 
-def keep(work: object) -> None:
+def keep_alive(work: object) -> None:
     """Keeps a task or a coroutine from being garbage-collected.
 
     Python would close it by raising GeneratorExit inside it. A loop that catches everything would then spin for ever.

@@ -15,7 +15,7 @@ from .._lease._held_run import HeldRun
 from .._records._event_loop_turns import let_code_run
 from .._records._failures import timeout_error
 from .._step import Attempt, Step
-from ._agent_tasks import cancels
+from ._agent_tasks import cancel_count
 from ._around_hook import hooked_in_task
 from ._deferred_cancels import catch_cancel
 from ._exit_guard import contain_exits
@@ -55,7 +55,7 @@ async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
     held_run = attempt.writer.held_run
     held_run.raise_if_stopped()
-    cancels_before = cancels()
+    cancels_before = cancel_count()
     try:
         # While the work runs, it is the current attempt, a crash test can see it, and it counts as a running function.
         with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
@@ -63,7 +63,7 @@ async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     except asyncio.CancelledError as error:
         # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
         # Python 3.10 may have no count (None). Then each cancel counts as real.
-        if cancels_before is None or cancels_before != cancels() or held_run.has_stopped or attempt.is_cut_off:
+        if cancels_before is None or cancels_before != cancel_count() or held_run.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error
 

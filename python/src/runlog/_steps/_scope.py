@@ -18,7 +18,7 @@ from dataclasses import dataclass
 
 from .._lease._held_run import HeldRun
 from .._lease._run_writer import RunWriter
-from .._records._dropped_model_calls import Replies
+from .._records._dropped_model_calls import RecordedModelCalls
 from .._records._fatal_state import FatalState
 from .._records._journal import Journal
 from .._records._replay_order import ReplayOrder
@@ -145,8 +145,8 @@ class Scopes:
     def new_order(self, prefix: str) -> ReplayOrder:
         """Returns the order for a scope that this host enters."""
         records = self._journal.records_by_scope.get(prefix, ())
-        # `Replies` says which of the recorded model calls this host need not repeat.
-        return ReplayOrder(entries_of(records), Replies(prefix, records), self._fatal, self._warn_of_order)
+        # `RecordedModelCalls` says which of the recorded model calls this host need not repeat.
+        return ReplayOrder(entries_of(records), RecordedModelCalls(prefix, records), self._fatal, self._warn_of_order)
 
     def leave_to_framework(self, name: str) -> None:
         """Removes a step from the agent's replay order if a framework calls it.

@@ -17,7 +17,7 @@ from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import CheckpointTuple
 from langgraph.constants import START
 
-from ._message_lookup import calls_in, field_of, messages_in
+from ._message_lookup import call_ids_in, field_of, messages_in
 from ._private_api import RESUME
 
 _ROLES = {"human": "user", "user": "user", "ai": "assistant", "assistant": "assistant"}
@@ -155,7 +155,7 @@ def _text_of(message: Any) -> str:
     text = field_of(message, "content") or ""
     if isinstance(text, list):
         text = "".join(part if isinstance(part, str) else part.get("text") or "" for part in text)
-    calls = calls_in(message) or [call["id"] for call in field_of(message, "toolCalls") or ()]
+    calls = call_ids_in(message) or [call["id"] for call in field_of(message, "toolCalls") or ()]
     return str(text).strip() or next(iter(calls), "")
 
 

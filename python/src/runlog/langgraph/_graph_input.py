@@ -26,7 +26,7 @@ from .._prompt_sanitizing import (
     source_of,
     with_placeholders,
 )
-from ._message_lookup import calls_in
+from ._message_lookup import call_ids_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
 
@@ -140,9 +140,9 @@ def _needs_conversion(message: JsonObject, ids_in_state: Collection[str | None],
 def is_same_reply(message: JsonObject, reply: BaseMessage) -> bool:
     """Reports whether a reply in the conversation is a message of the graph."""
     calls = message.get("toolCalls") or ()
-    ids = calls_in(reply)
+    ids = call_ids_in(reply)
     pairs = zip(calls, ids, strict=False)
-    has_same_calls = bool(calls) == bool(ids) and all(is_call(call["id"], id) for call, id in pairs)
+    has_same_calls = bool(calls) == bool(ids) and all(is_same_call_id(call["id"], id) for call, id in pairs)
     return reply.type == "ai" and has_same_calls and (message.get("content") or "") == reply.text
 
 
@@ -196,9 +196,9 @@ def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) ->
 def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwise: str) -> ToolMessage:
     """Returns the conversation's result for the newest call with an id, or else an error with the text `otherwise`."""
     for message in reversed(conversation):
-        if message["role"] == "tool" and is_call(message["toolCallId"], call_id):
+        if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id):
             return ToolMessage(as_text(message["content"]), tool_call_id=call_id)
-        if any(is_call(call["id"], call_id) for call in message.get("toolCalls", ())):
+        if any(is_same_call_id(call["id"], call_id) for call in message.get("toolCalls", ())):
             break  # this is the call itself, so older results with that id belong to other calls
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")
 
@@ -210,13 +210,13 @@ def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -
     have got `content`.
     """
     results = [
-        message for message in conversation if message["role"] == "tool" and is_call(message["toolCallId"], call_id)
+        message for message in conversation if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id)
     ]
     newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
     return newest_has_result and any(result["content"] == content for result in results)
 
 
-def is_call(id_in_transcript: str, call_id: str | None) -> bool:
+def is_same_call_id(id_in_transcript: str, call_id: str | None) -> bool:
     """Reports whether two ids name the same call. If a provider reuses an id, the transcript adds `--` and a number."""
     id = call_id and logged_id(call_id)
     return id_in_transcript == id or id_in_transcript.startswith(f"{id}--")

@@ -24,7 +24,7 @@ from langgraph.errors import ParentCommand
 
 from .._api_types import JsonObject
 from .._steps._execution import Execution
-from ._graph_input import is_call
+from ._graph_input import is_same_call_id
 from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, MessagesByChannel, MessageTracker
@@ -248,6 +248,6 @@ def _newest_call(messages: list[JsonObject], call_id: str) -> tuple[str, JsonObj
     """Returns the text of the newest message with a call, and the `function` of that call."""
     for message in reversed(messages):
         for call in message.get("toolCalls") or ():
-            if is_call(call["id"], call_id):
+            if is_same_call_id(call["id"], call_id):
                 return message.get("content") or "", call["function"]
     return "", None

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import WITHDRAWN, call_events, text_start, to_bytes, withdrawal_events
-from ._graph_input import is_call, is_from_subagent, parts_of, writing_run_of
+from ._graph_input import is_same_call_id, is_from_subagent, parts_of, writing_run_of
 from ._messages_to_ag_ui import Call, VisibleMessage
 
 _MAX_SNAPSHOT_BYTES = 8 << 20
@@ -68,19 +68,19 @@ def _user_message(transcript: list[JsonObject], id: str) -> JsonObject | None:
 
 
 def _call_in(message: JsonObject, call_id: str) -> JsonObject | None:
-    return next((call for call in message.get("toolCalls") or () if is_call(call["id"], call_id)), None)
+    return next((call for call in message.get("toolCalls") or () if is_same_call_id(call["id"], call_id)), None)
 
 
 def _is_same(message: JsonObject, visible: VisibleMessage) -> bool:
     if (message.get("content") or "") != visible.text:
         return False
     if visible.role == "tool":
-        return is_call(message["toolCallId"], visible.call_id)
+        return is_same_call_id(message["toolCallId"], visible.call_id)
     calls = message.get("toolCalls") or ()
     if not calls and not visible.calls:
         return True
     # One shared call is enough, because a correction can name a single call of a reply.
-    return any(is_call(one["id"], call.id) for one in calls for call in visible.calls)
+    return any(is_same_call_id(one["id"], call.id) for one in calls for call in visible.calls)
 
 
 class _Edit:

@@ -30,6 +30,6 @@ def field_of(message: object, name: str) -> Any:
     return message.get(name) if isinstance(message, dict) else getattr(message, name, None)
 
 
-def calls_in(message: object) -> list[str]:
+def call_ids_in(message: object) -> list[str]:
     """Returns the ids of a message's tool calls."""
     return [field_of(call, "id") for call in field_of(message, "tool_calls") or ()]

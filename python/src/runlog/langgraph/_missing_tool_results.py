@@ -18,7 +18,7 @@ from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, result_event
 from .._prompt_sanitizing import MISSING_RESULT
 from .._steps._execution import Execution
 from ._checkpointer import Saver
-from ._graph_input import is_call, missing_results
+from ._graph_input import is_same_call_id, missing_results
 from ._namespaces import OUTERMOST
 from ._reopened_interrupts import ReopenedInterrupts
 from ._started_tool_call import StartedCall
@@ -43,7 +43,7 @@ async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> N
         elif result.content != MISSING_RESULT:
             continue  # this result comes from the conversation, so readers have it
         # Readers must not get a result without its call. They lack the calls of a model with the tag `nostream`.
-        is_call_published = any(is_call(call["id"], call_id) for call in published_calls)
+        is_call_published = any(is_same_call_id(call["id"], call_id) for call in published_calls)
         if is_call_published and not execution.has_result_by_call_id.get(call_id):
             events.append(result_event(call_id, result.text, {"interrupted": True}))
     if events:

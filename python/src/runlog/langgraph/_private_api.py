@@ -114,7 +114,7 @@ def context_of(config: RunnableConfig) -> object:
     return getattr(config["configurable"].get(_names.CONFIG_KEY_RUNTIME), "context", None)
 
 
-def renumber(config: RunnableConfig, resume_values: list[Any], first_subgraph: int) -> int:
+def isolate_call_counters(config: RunnableConfig, resume_values: list[Any], first_subgraph: int) -> int:
     """Gives the config of one tool call its own counters for interrupts and subgraphs.
 
     LangGraph numbers both for a whole node, in the node's "scratchpad", so its tool calls would share the numbers. With

@@ -21,7 +21,7 @@ from itertools import takewhile
 
 from .._api_types import JsonObject
 from .._cluster._api_paths import run_path
-from .._cluster._run_reads import read_other_events
+from .._cluster._run_reads import read_events_without_records
 from .._events import WITHDRAWN, withdrawal_events
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
@@ -143,7 +143,7 @@ class UnsavedReplies:
     async def _read_unsaved_texts(self, run_id: str) -> list[str]:
         deltas: defaultdict[str, list[str]] = defaultdict(list)
         texts = []
-        stored, _ = await read_other_events(self._execution.nodes, run_id)
+        stored, _ = await read_events_without_records(self._execution.nodes, run_id)
         for event in (one["event"] for one in stored):
             if event["type"] == "TEXT_MESSAGE_CONTENT":
                 deltas[event["messageId"]].append(event["delta"])

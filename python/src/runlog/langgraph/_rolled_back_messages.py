@@ -18,7 +18,7 @@ from .._events import INTERRUPTED
 from ._checkpointer import Saver
 from ._graph_input import result_for
 from ._graph_state import GraphState
-from ._message_lookup import calls_in, results_in
+from ._message_lookup import call_ids_in, results_in
 from ._record_format import Operation
 
 
@@ -63,7 +63,7 @@ def _added(before: list[BaseMessage], after: Any, conversation: Sequence[Any]) -
             results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
             added.append(message)
             # If the state lacks a result, `result_for` takes it from the conversation, or else makes an error.
-            added += [results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)]
+            added += [results.get(id) or result_for(id, conversation, INTERRUPTED) for id in call_ids_in(message)]
     return added
 
 

@@ -17,7 +17,7 @@ from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._events import CANCELLED, INTERRUPTED
 from ._graph_input import result_for
-from ._message_lookup import calls_in, field_of, messages_in, results_in
+from ._message_lookup import call_ids_in, field_of, messages_in, results_in
 from ._record_format import Operation
 
 
@@ -101,6 +101,6 @@ def _has_open_calls(messages: list[Any]) -> bool:
     for message in messages:
         call_id = field_of(message, "tool_call_id")
         if not call_id:
-            open_calls = set(calls_in(message))
+            open_calls = set(call_ids_in(message))
         open_calls.discard(call_id)
     return bool(open_calls)

@@ -17,7 +17,7 @@ from .._prompt_sanitizing import new_messages
 from .._step import current_step
 from .._steps._wait_steps import take_inbox
 from ._graph_input import human_message
-from ._message_lookup import calls_in, field_of
+from ._message_lookup import call_ids_in, field_of
 from ._state_store import StateStore
 
 
@@ -89,7 +89,7 @@ def _is_models_turn(messages: Any) -> bool:
         if call_id := field_of(message, "tool_call_id"):
             with_result.add(call_id)
         elif with_result:  # this is the reply before the results
-            return with_result.issuperset(calls_in(message))
+            return with_result.issuperset(call_ids_in(message))
         else:
             return message.type == "human" if isinstance(message, BaseMessage) else field_of(message, "role") == "user"
     return False

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from langchain_core.messages import BaseMessage
 
 from .._api_types import JsonObject
-from .._cluster._run_reads import find_run, read_other_events
+from .._cluster._run_reads import find_run, read_events_without_records
 from .._events import WITHDRAWN
 from .._steps._execution import Execution
 from ._graph_input import is_same_reply, writing_run_of
@@ -89,7 +89,7 @@ async def _parallel_texts(execution: Execution, run_id: str) -> set[str]:
 
 
 async def _events_after_last_step_record(execution: Execution, run_id: str) -> list[JsonObject]:
-    without_step_records, end_offset = await read_other_events(execution.nodes, run_id)
+    without_step_records, end_offset = await read_events_without_records(execution.nodes, run_id)
     events: list[JsonObject] = []
     for stored in reversed(without_step_records):
         # A step record shows as a gap in the offsets. An older server sends the record instead, as a RAW event.

@@ -16,7 +16,7 @@ from langgraph.types import Interrupt
 
 from ._checkpointer import Saver
 from ._interrupt_isolation import interrupt_id, interrupt_of_call
-from ._private_api import renumber
+from ._private_api import isolate_call_counters
 from ._resume_values import Decisions
 from ._tool_call import DurableCall
 
@@ -47,8 +47,8 @@ class ToolInterrupts:
             resume_values.append(self._decisions[hashed_key])
         # Each call numbers its subgraphs from a hash of its key, so that parallel calls never share a subgraph's state.
         first_subgraph = int(hashed_key[:12], 16)
-        # `renumber` replaces LangGraph's counters of interrupts and subgraphs in the config, for this call only.
-        next_interrupt = renumber(call.request.runtime.config, resume_values, first_subgraph=first_subgraph)
+        # `isolate_call_counters` replaces LangGraph's counters of interrupts and subgraphs in the config, for this call only.
+        next_interrupt = isolate_call_counters(call.request.runtime.config, resume_values, first_subgraph=first_subgraph)
         return Resumption(resume_values, next_interrupt)
 
     async def store(self, call: DurableCall, error: GraphInterrupt, resumption: Resumption) -> None:

@@ -16,7 +16,7 @@ from urllib.parse import unquote
 from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._records._scope_history import name_of
-from ._message_lookup import calls_in, field_of, messages_in
+from ._message_lookup import call_ids_in, field_of, messages_in
 from ._private_api import ERROR
 from ._record_format import StoredValue
 from ._resume_values import Decisions
@@ -135,7 +135,7 @@ class StartedCalls:
             if (id := field_of(message, "id")) not in self._known_ids:
                 if id is not None:  # a message without an id always counts as new
                     self._known_ids.add(id)
-                for call_id in (logged_id(graph_id) for graph_id in calls_in(message) if graph_id):
+                for call_id in (logged_id(graph_id) for graph_id in call_ids_in(message) if graph_id):
                     self._made_since_interrupt.add(call_id)
                     self.open.pop(call_id, None)
 

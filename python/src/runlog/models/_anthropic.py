@@ -23,7 +23,7 @@ from ._api_format import (
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._provider_json import id_in, objects_in, overlay, sum_of, texts_of, without_none
 from ._reply_extras import ReplyExtra
-from ._signed_thinking import digest_of, setup_of
+from ._signed_thinking import digest_of, setup_digest_of
 from ._stream_compaction import DeltaPatterns
 
 
@@ -150,7 +150,7 @@ class AnthropicFormat(ApiFormat):
         """Returns the digests of what Anthropic has signed together with a thinking block."""
         earlier_blocks = self._blocks()[:index]
         messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": earlier_blocks}]
-        return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_of(self.request)}
+        return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_digest_of(self.request)}
 
 
 def _blocks_of_type(block_type: str, message: JsonObject) -> list[JsonObject]:

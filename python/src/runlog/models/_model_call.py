@@ -34,7 +34,7 @@ from ._reply_rebuilding import response_of
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates
-from ._signed_thinking import EarlierThinking, setup_of
+from ._signed_thinking import EarlierThinking, setup_digest_of
 from ._tool_result_pairing import ResultPairing, position_of
 from ._tool_results_in_requests import SentResult, results_in
 
@@ -97,7 +97,7 @@ class _ModelCall:
     async def perform_step(self) -> StoredReply:
         """Returns the reply, from the provider or from the step record of an earlier host."""
         # Anthropic's thinking is valid only with the same "setup": the system prompt and the tools.
-        setup = setup_of(self._request.body) if self._request.api_format is AnthropicFormat else None
+        setup = setup_digest_of(self._request.body) if self._request.api_format is AnthropicFormat else None
 
         async def call_model(step: Step) -> StoredReply:
             stored = await self._run_attempt(attempt=step._work)

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from .._records._dropped_model_calls import Replies
+from .._records._dropped_model_calls import RecordedModelCalls
 from .._records._scope_history import scope_of
 from .._step import SUMMARY_STEP, Attempt
 from .._steps._execution import Execution
@@ -99,10 +99,10 @@ class ScopeStates:
     def _state_of(self, attempt: Attempt) -> ScopeState:
         if attempt not in self._state_by_attempt:
             is_tool = attempt.name.rpartition("/")[2].startswith(_TOOL_STEP_PREFIXES)
-            replies = attempt.order.replies if attempt.order else Replies()
+            replies = attempt.order.replies if attempt.order else RecordedModelCalls()
             self._state_by_attempt[attempt] = self._new_state(f"{attempt.name}/", replies, is_tool=is_tool)
         return self._state_by_attempt[attempt]
 
-    def _new_state(self, prefix: str, replies: Replies, *, is_tool: bool) -> ScopeState:
+    def _new_state(self, prefix: str, replies: RecordedModelCalls, *, is_tool: bool) -> ScopeState:
         """`replies` knows which recorded model calls of the scope a host may discard, because nothing has used them."""
         return ScopeState(prefix, StepNames(self._execution.journal, prefix, replies), is_tool)

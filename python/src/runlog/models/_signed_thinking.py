@@ -50,7 +50,7 @@ class EarlierThinking:
         """Returns a request without the tracked thinking if some of it has another setup. Otherwise returns None."""
         blocks = filter(self._is_tracked, _blocks_of(request.get("messages")))
         setups = {self._setups[_signature_in(block)] for block in blocks} - {None}
-        if not setups or setups == {setup_of(request)}:
+        if not setups or setups == {setup_digest_of(request)}:
             return None
         return request | {"messages": without_thinking(objects_in(request["messages"]), self._is_tracked)}
 
@@ -58,7 +58,7 @@ class EarlierThinking:
         return _is_thinking(block) and _signature_in(block) in self._setups
 
 
-def setup_of(request: JsonObject) -> str:
+def setup_digest_of(request: JsonObject) -> str:
     """Returns the digest of the system prompt and the tools of a request."""
     tools = [without(tool, "cache_control") for tool in objects_in(request.get("tools"))]
     return _digest("", [text_of(request.get("system")), tools])

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._records._dropped_model_calls import Replies, is_model_call
+from .._records._dropped_model_calls import RecordedModelCalls, is_model_call
 from .._records._journal import Journal
 from .._records._scope_history import entries_of
 from .._warnings import warn_once
@@ -52,7 +52,7 @@ class _RecordedStep(NamedTuple):
 class StepNames:
     """The model steps of one scope on one host."""
 
-    def __init__(self, journal: Journal, prefix: str, replies: Replies) -> None:
+    def __init__(self, journal: Journal, prefix: str, replies: RecordedModelCalls) -> None:
         """`prefix` begins the names of the scope's steps. `replies` says which recorded replies may be dropped."""
         self._journal, self._replies = journal, replies
         entries = entries_of(journal.records_by_scope.get(prefix, ()))

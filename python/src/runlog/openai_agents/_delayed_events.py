@@ -20,7 +20,7 @@ from .._steps._execution import Execution
 from .._steps._function_step import perform
 from ._input_guardrail_gate import InputGuardrailGate
 from ._reply_codec import reply_value
-from ._reply_recorder import ReplyEvents
+from ._reply_recorder import ReplyRecorder
 from ._tool_output_codec import for_the_model
 
 _REPLY_STEP = "%answer"  # the step that publishes a reply
@@ -88,7 +88,7 @@ class DelayedEvents:
 
     async def _publish_reply(self, reply: JsonObject) -> None:
         async def publish(step: Step) -> None:
-            ReplyEvents(step._work, self._execution).finish(reply)
+            ReplyRecorder(step._work, self._execution).finish(reply)
 
         await perform(self._execution, _REPLY_STEP, publish)
 

@@ -19,7 +19,7 @@ from ._model_step import ModelArguments, ModelStep
 from ._model_stream import ModelStream
 from ._reply_codec import response_of
 from ._reply_layout import order_of_results
-from ._reply_recorder import ReplyEvents
+from ._reply_recorder import ReplyRecorder
 from ._unique_call_ids import ensure_call_ids, open_ids_of_earlier_runs
 
 
@@ -45,7 +45,7 @@ class DurableModel(ModelProxy):
         attempt = current_attempt.get()
         assert attempt is not None
         execution, input_gate = self._invocation.execution, self._delayed_events.input_gate
-        reply_events = ReplyEvents(attempt, execution)
+        reply_events = ReplyRecorder(attempt, execution)
         has_output_guardrails = self._invocation.has_output_guardrails
         unpublished: list[Any] = []
 

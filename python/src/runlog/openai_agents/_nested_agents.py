@@ -36,7 +36,7 @@ _PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is
 _CALLS_WITHOUT_STEPS = ("computer_call", "shell_call", "local_shell_call", "apply_patch_call", "custom_tool_call")
 
 
-def watch_runner() -> None:
+def install_runner_wrapper() -> None:
     """Installs the wrapper as the SDK's default runner, once. It changes only the calls of `Runner` inside a caller."""
     if not isinstance(runner := sdk_runs.get_default_agent_runner(), _Runner):
         sdk_runs.set_default_agent_runner(_Runner(runner))

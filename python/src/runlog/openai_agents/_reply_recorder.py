@@ -18,7 +18,7 @@ _TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
 _REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasoning_text.delta")
 
 
-class ReplyEvents:
+class ReplyRecorder:
     """The events of one attempt at a model call: one assistant message, and one message for each reasoning item."""
 
     def __init__(self, attempt: Attempt, execution: Execution) -> None:

@@ -17,7 +17,7 @@ from ._delayed_events import DelayedEvents
 from ._durable_agents import DurableCopies
 from ._durable_model import DurableModel
 from ._invoke_state import Caller, Invocation, current_caller
-from ._nested_agents import watch_runner
+from ._nested_agents import install_runner_wrapper
 from ._steering import SteeringMessages
 from ._unique_call_ids import with_numbered_calls
 
@@ -78,7 +78,7 @@ class TopLevelRunner:
 
     async def _run_and_publish(self, agent: Agent[Any], input: Any, options: dict[str, Any]) -> RunResult:
         """Calls `Runner.run`, and then publishes the remaining replies and results, however it has ended."""
-        watch_runner()  # makes the agents durable that tools start through the SDK's `Runner`
+        install_runner_wrapper()  # makes the agents durable that tools start through the SDK's `Runner`
         token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
         try:
             result = await Runner.run(agent, input, **options)
