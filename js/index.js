@@ -2,7 +2,7 @@
 // records the steps or the events of an agent, serves queued runs, and takes over runs whose host has died.
 import { agentOf, defineAgent, isDeclared } from "./src/client/typed-agent.js";
 import { PageClient } from "./src/client/frontend-client.js";
-import { readRunHistory } from "./src/cluster/run-history.js";
+import { readRunHistory } from "./src/cluster/agent-conversation-reads.js";
 import { RunlogError } from "./src/errors.js";
 import { Claims } from "./src/lease/claims.js";
 import { avoidSilentNodes, endsInTime } from "./src/lease/drain-deadline.js";
@@ -10,7 +10,7 @@ import { givenUpError } from "./src/lease/held-run-errors.js";
 import { Leases } from "./src/lease/leases.js";
 import { dropHeldRun } from "./src/lease/held-run-registry.js";
 import { check } from "./src/hosting/check.js";
-import { recordRun } from "./src/hosting/hosting.js";
+import { recordRun } from "./src/hosting/agent-execution.js";
 import { ServeLoop } from "./src/hosting/serve.js";
 import { checkSummarize } from "./src/hosting/summarize-option.js";
 import { Refusal, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";

@@ -39,7 +39,8 @@ export function runlogPersistence(urls, given) {
       metadata: metadataStore(log._nodes, prefix),
     },
     locks: lockStore(log, prefix),
-    durability: (/** @type {string | Request} */ run, init = {}) => streamDurability(log, run, checkOptions("durability", init)),
+    durability: (/** @type {string | Request} */ run, init = {}) =>
+      streamDurability(log, run, checkOptions("durability", init)),
     close: () => log.close(),
   };
 }

@@ -89,7 +89,7 @@ it("no module imports itself through others", async () => {
     checked.add(path);
   }
   for (const path of entryPoints) check(path, []);
-  assert.ok(checked.has("src/cluster/history.js"));
+  assert.ok(checked.has("src/cluster/thread-and-branch-reads.js"));
 });
 
 it("only two entries need a library, and they have no code of a host", async () => {

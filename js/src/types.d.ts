@@ -19,7 +19,7 @@ import type { Steps } from "./steps/execution.js";
 
 export type * from "../index.js";
 export type { HeldRun, Level, Nodes, Steps, Tenant };
-export type { Branch, Position, Thread } from "./cluster/history.js";
+export type { Branch, Position, Thread } from "./cluster/thread-and-branch-reads.js";
 export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
 export type { Clock } from "./lease/clock.js";

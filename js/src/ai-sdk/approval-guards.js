@@ -4,8 +4,8 @@
 //   - The SDK trusts any approval in its messages, and a frontend can write those messages. `withRealApprovals` checks
 //     the approvals against the interrupts in the log. An interrupt is "restricted" if a decision on it needs the
 //     permission `write`.
-import { asSent } from "../conversation/call-ids.js";
-import { isApprovedBy, isRestricted, denies } from "../conversation/interrupt-options.js";
+import { asSent } from "../conversation/tool-call-ids.js";
+import { isApprovedBy, isRestricted, denies } from "../conversation/interrupts-and-decisions.js";
 /** @import { History } from "../types.js" */
 
 /**

@@ -4,8 +4,8 @@
 //
 // In this file, `logged` is a branch of the log as UI messages. A `BranchRewrite` has them, and finds where a new
 // branch must begin.
-import { readPlan } from "../client/posted-messages-requests.js";
-import { readBranch } from "../cluster/history.js";
+import { readPlan } from "../client/posted-messages-plan-reads.js";
+import { readBranch } from "../cluster/thread-and-branch-reads.js";
 import { BranchRewrite } from "./branch-rewrite.js";
 import { markOf } from "./event-metadata.js";
 import { fromUserMessage } from "./from-ui-messages.js";

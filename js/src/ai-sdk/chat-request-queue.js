@@ -6,12 +6,12 @@
 // the SDK resume. A baseline (message-baseline.js) records the messages that a chat was last given.
 //
 // A message sent during a reply creates a queued run. The active run can "take" that message from its inbox, and
-// reply to it itself (inbox-messages.js). The queued run then never starts.
-import { readThread } from "../cluster/history.js";
+// reply to it itself (inbox-reply-splitting.js). The queued run then never starts.
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { pause, unlessAborted } from "../platform/timers.js";
 import { cancel } from "./chat-runs.js";
 import { LoadedHistory } from "./history-pagination.js";
-import { TakeFinder } from "./inbox-messages.js";
+import { TakeFinder } from "./inbox-reply-splitting.js";
 import { MessageBaseline } from "./message-baseline.js";
 import { MessageSender } from "./message-sender.js";
 import { unlessDown } from "./outage-timeout.js";

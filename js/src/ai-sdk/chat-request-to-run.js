@@ -6,7 +6,7 @@
 // message that an app has saved in its own database table.
 import { cancelRunsBeforeEdit, cancellingResume, cancelReplacedInQueue } from "../client/replaced-run-cancels.js";
 import { branchPointAfter } from "../cluster/branch-search.js";
-import { readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { claimsLevel } from "../cluster/levels.js";
 import { hasCode } from "../errors.js";
 import { planFor } from "./chat-request-plan.js";
@@ -15,7 +15,7 @@ import { fromUserMessage } from "./from-ui-messages.js";
 import { outputsIn } from "./frontend-decisions.js";
 import { sendDecisions } from "./reply-continuation.js";
 import { replyIdOf } from "./reply-identity.js";
-import { withRowVersion } from "./row-version.js";
+import { withRowVersion } from "./copied-row-version.js";
 import { checkAlreadyApproved } from "./stale-approvals.js";
 /** @import { AskOptions, Client, Thread } from "../types.js" */
 /** @import { BranchRewrite } from "./branch-rewrite.js" */

@@ -6,14 +6,14 @@
 // For example, the log has the user message u1 and its reply a1. Another tab has sent u2, whose reply a2 is running,
 // and u3, which is queued. The chat gets u1 a1 u2, an empty a2, and u3. It then "joins" the run: it streams it into a2.
 //
-// A run can take queued user messages from its inbox. Each such take (inbox-messages.js) begins another reply.
+// A run can take queued user messages from its inbox. Each such take (inbox-reply-splitting.js) begins another reply.
 //
 // A `view` (chat-view.js) is one watched chat. Its `conversation` (chat-request-queue.js) has the open requests, which
 // send a message or resume a reply. It also finds the takes, and reads the `loaded` part of the history.
 import { readRun } from "../cluster/api-paths.js";
 import { userMessagesOf } from "./chat-view.js";
 import { withUnsentDecisions } from "./frontend-decisions.js";
-import { replyAfter, splitAt } from "./inbox-messages.js";
+import { replyAfter, splitAt } from "./inbox-reply-splitting.js";
 import { replyOf } from "./reply-identity.js";
 import { toUIMessages } from "./to-ui-messages.js";
 /** @import { Thread } from "../types.js" */
@@ -126,7 +126,7 @@ function showQueueBehind(view, replyId, thread) {
  * @param {ChatView} view
  * @param {Reply} reply
  * @param {Thread} thread
- * @param {import("./inbox-messages.js").Take[]} takes
+ * @param {import("./inbox-reply-splitting.js").Take[]} takes
  * @param {boolean} [streams] whether the SDK writes the reply
  * @returns {Promise<Update>}
  */

@@ -6,12 +6,12 @@
 //
 // `loop` (invoke-state.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
 // of a step's function: it streams the text to the log, and collects the events and the tokens for the step record.
-import { markOf } from "../conversation/attachment-names.js";
+import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { withShortId, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
-import { restoreReply } from "./reply-replay.js";
+import { restoreReply } from "./stored-reply-decoding.js";
 import { usageOf, finishAfterError } from "./token-usage.js";
 /** @import { Recorded } from "./reply-recorder.js" */
 /** @import { AgentLoop } from "./invoke-state.js" */

@@ -3,7 +3,7 @@
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { callEvents } from "../events.js";
 import { canonicalJson, isObject } from "../json.js";
-import { idIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-call-handover.js";
+import { idIn, inputsOf, isApprovedIn, isExecutedElsewhere, withInput } from "./approved-calls-in-prompt.js";
 import { markOf, marked } from "./event-metadata.js";
 import { jsonOf } from "./durable-tools.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-call-checks.js" */

@@ -54,5 +54,6 @@ export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
  * @property {string} [answerId] on a user message: the id that an app has chosen for the reply
  * @property {string} [answer] on a part of a reply that a frontend has sent: the id of that reply
  * @property {number} [rowVersion] an app can save each reply in its own database, with a version that grows. If such
- *   replies are copied into the log, the last copied message has an upper bound for that version (row-version.js)
+ *   replies are copied into the log, the last copied message has an upper bound for that version
+ *   (copied-row-version.js)
  */

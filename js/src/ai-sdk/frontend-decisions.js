@@ -1,7 +1,7 @@
 // `useChat` writes the user's approvals and the outputs of the frontend's tools into its own copy of a reply. This file
 // compares that copy with the reply in the log, and extracts what the log does not have yet.
-import { findCall } from "../conversation/call-ids.js";
-import { askedBy } from "../conversation/interrupt-options.js";
+import { findCall } from "../conversation/tool-call-ids.js";
+import { askedBy } from "../conversation/interrupts-and-decisions.js";
 import { resultOf } from "./from-ui-messages.js";
 /** @import { Branch } from "../types.js" */
 

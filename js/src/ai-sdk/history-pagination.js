@@ -1,5 +1,5 @@
 // A long chat loads its history in pages of some turns. This file tracks how far back the chat has loaded.
-import { readBranch } from "../cluster/history.js";
+import { readBranch } from "../cluster/thread-and-branch-reads.js";
 /** @import { Init, Nodes, Thread } from "../types.js" */
 
 /** The part of a thread that a chat shows: all of it, or all from some turn on. Nodes of older versions send all. */
@@ -8,7 +8,7 @@ export class LoadedHistory {
   /**
    * What `read` requests. It is `{ turns }`, the newest turns, before the first read. While older turns remain, it also
    * has `from`, the cursor of the oldest loaded turn. It is undefined if the chat shows the whole thread.
-   * @type {import("../cluster/history.js").Page | undefined}
+   * @type {import("../cluster/thread-and-branch-reads.js").Page | undefined}
    */
   #page;
 

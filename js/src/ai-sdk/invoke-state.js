@@ -5,7 +5,7 @@
 // requests an approval. The log needs those outcomes, too. So this file reads the SDK's stream, stores each such result
 // in a step, and turns approval requests into interrupts.
 import { ChangeTracker } from "../context/change-tracker.js";
-import { needsOf, withNeeds } from "../conversation/interrupt-options.js";
+import { needsOf, withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { callEvents, resultEvent } from "../events.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { textOf } from "../steps/errors.js";

@@ -13,9 +13,9 @@
 // `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
 // on its old path.
 import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
-import { openCallIds } from "../conversation/call-ids.js";
+import { openCallIds } from "../conversation/tool-call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
-import { onlyClosesOlder } from "../conversation/interrupt-options.js";
+import { onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
 import { fallback } from "../errors.js";
 import { flagOf } from "../options/value-checks.js";
 import { rejectMistakes } from "../options/option-checks.js";
@@ -29,7 +29,7 @@ import {
   checkGivenCall,
   withCallAsShown,
   expectCalls,
-} from "./approved-call-handover.js";
+} from "./approved-calls-in-prompt.js";
 import { withSteps, attachmentReplacer } from "./durable-options.js";
 import { EditedCalls } from "./edited-calls.js";
 import { checkAgent, rejectUnrecordedOptions } from "./invoke-argument-checks.js";

@@ -1,6 +1,6 @@
 // To find out whether a frontend has edited a UI message, the chat transport compares fingerprints. A fingerprint has
 // only what a model reads of a message: its role, texts, files and tool calls. Changes of anything else are no edits.
-import { asSent } from "../conversation/call-ids.js";
+import { asSent } from "../conversation/tool-call-ids.js";
 import { startOfLastStep } from "./ui-message-parts.js";
 
 /** @typedef {{ id: string, role: string, parts: any[] }} Message */

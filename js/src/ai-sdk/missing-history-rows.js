@@ -9,7 +9,7 @@
 //   missing         u2 a2
 import { otherBranches } from "../cluster/branch-search.js";
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
-import { readBranch } from "../cluster/history.js";
+import { readBranch } from "../cluster/thread-and-branch-reads.js";
 import { summaryType } from "../events.js";
 import { replyIdOf } from "./reply-identity.js";
 import { toUIMessages, sourcedMessages } from "./to-ui-messages.js";

@@ -1,6 +1,6 @@
 // The id of a tool call in the log can differ from the one that the model's provider uses: the log shortens long ids.
 // This file translates the ids in both directions, in the parts of a reply and in a prompt.
-import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
+import { numberedCalls, shortIdOf } from "../conversation/tool-call-ids.js";
 
 /**
  * Shortens a call id that is too long for the log. The long id goes into the metadata of the call, which the SDK and

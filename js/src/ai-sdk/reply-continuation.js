@@ -9,7 +9,7 @@ import { planFor } from "./chat-request-plan.js";
 import { ask, eventAt } from "./chat-runs.js";
 import { resumeOf, outputsIn } from "./frontend-decisions.js";
 import { withoutImportedApprovals } from "./imported-approval-removal.js";
-import { withRowVersion } from "./row-version.js";
+import { withRowVersion } from "./copied-row-version.js";
 import { checkShownCalls } from "./stale-approvals.js";
 import { startOfLastStep } from "./ui-message-parts.js";
 /** @import { Branch, Client, RunInfo, Thread } from "../types.js" */

@@ -1,6 +1,6 @@
 // After a reload or a lost connection, a frontend asks for a reply again. This file finds that reply in the thread,
 // and the run from which it can be streamed.
-import { replyAfter } from "./inbox-messages.js";
+import { replyAfter } from "./inbox-reply-splitting.js";
 import { replyIdOf, replyOf } from "./reply-identity.js";
 import { toUIMessages } from "./to-ui-messages.js";
 /** @import { Thread } from "../types.js" */

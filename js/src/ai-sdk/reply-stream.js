@@ -1,9 +1,9 @@
 // Streams one reply to `useChat`: it reads the events of a run, and yields them as chunks of the AI SDK.
 //
-// A running agent can take a queued user message from its inbox (inbox-messages.js). Such a take begins another reply
-// in the same run, but a request of the SDK can write only one. For example, run A replies to the message u1, and takes
-// u2 at offset 20. The request for u1 then streams A up to offset 20. The request for u2 finds that its own run was
-// taken, and streams A from offset 20 on.
+// A running agent can take a queued user message from its inbox (inbox-reply-splitting.js). Such a take begins another
+// reply in the same run, but a request of the SDK can write only one. For example, run A replies to the message u1, and
+// takes u2 at offset 20. The request for u1 then streams A up to offset 20. The request for u2 finds that its own run
+// was taken, and streams A from offset 20 on.
 //
 // Further terms:
 //   - A request *is cut* if its stream ends at a take, while the run goes on. Its controller `over` is aborted when the
@@ -13,7 +13,7 @@
 //   - The *baseline* records the messages that the chat was last given. What differs from it counts as an edit.
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { unlessAborted } from "../platform/timers.js";
-import { takenMessagesIn, overlapDetector } from "./inbox-messages.js";
+import { takenMessagesIn, overlapDetector } from "./inbox-reply-splitting.js";
 import { addChunk } from "./message-fingerprint.js";
 import { ChunkTranslator } from "./to-ui-chunks.js";
 /** @import { ChatRequests, Request } from "./chat-request-queue.js" */

@@ -10,7 +10,7 @@
 //
 // A *row* is a message in the app's database. *Logged* messages are UI messages that are built from the log. In the
 // examples, u1 is a user message, and a1 is its reply.
-import { isRestricted } from "../conversation/interrupt-options.js";
+import { isRestricted } from "../conversation/interrupts-and-decisions.js";
 import { sameCall } from "./frontend-decisions.js";
 import { withRows, keptBefore } from "./history-row-merge.js";
 import { missingRows } from "./missing-history-rows.js";

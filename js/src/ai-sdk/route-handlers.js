@@ -1,6 +1,6 @@
 // The handlers for an app that keeps its own chat routes: send a message, resume a reply, and stop it. Any process can
 // serve any request. ai-sdk.d.ts describes the functions.
-import { readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { checkName, flagOf, optionError } from "../options/value-checks.js";

@@ -6,7 +6,7 @@
 //
 // If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
 // forgotten the thread, `version` begins at 1 again, so the table can drop that save.
-import { readBranch, readThread } from "../cluster/history.js";
+import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import { fallback } from "../errors.js";
 import { checkName } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";

@@ -1,7 +1,7 @@
 // Rejects approvals from a stale tab. A tab can still show an approval request after the conversation has gone on. Its
 // message does not name the interrupted run, so the calls themselves are compared.
-import { readThread } from "../cluster/history.js";
-import { denies } from "../conversation/interrupt-options.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
+import { denies } from "../conversation/interrupts-and-decisions.js";
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 import { sameCall } from "./frontend-decisions.js";

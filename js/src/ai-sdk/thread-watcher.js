@@ -8,7 +8,7 @@
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { fallback, hasCode } from "../errors.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
-import { readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { follow } from "../cluster/tail.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
 import { eventAt } from "./chat-runs.js";

@@ -7,7 +7,7 @@
 // Two properties of the SDK shape the code. It runs the frontend's tools (`onToolCall`) for each `tool-input-available`
 // chunk, so a call must get that chunk only once. And it can remove parts only with `reset-step`, which removes the
 // whole last step. So the chunks of that step are kept, to send them again after a withdrawal.
-import { findCall } from "../conversation/call-ids.js";
+import { findCall } from "../conversation/tool-call-ids.js";
 import { isWithdrawal } from "../events.js";
 import { tryParseJson } from "../json.js";
 import { markOf } from "./event-metadata.js";

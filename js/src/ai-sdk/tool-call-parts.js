@@ -8,7 +8,7 @@
 //
 // The *mark* of a call, an interrupt or a result is its `metadata["ai-sdk"]`, which `markOf` reads. It has the SDK's
 // details for which AG-UI has no fields.
-import { findCall } from "../conversation/call-ids.js";
+import { findCall } from "../conversation/tool-call-ids.js";
 import { tryParseJson } from "../json.js";
 import { markOf } from "./event-metadata.js";
 import { resultState } from "./tool-result-metadata.js";

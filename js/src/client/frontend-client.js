@@ -5,12 +5,12 @@
 // - A tenant's ids have a prefix in the cluster. `inCluster` adds it. `inProgram` removes it from an id, and `received`
 //   from the ids in a response.
 // - `checkName` accepts undefined. So `?? null` makes a name required.
-import { checkFixed } from "../cluster/access.js";
+import { checkFixed } from "../cluster/credential-checks.js";
 import { changes, sync } from "../cluster/change-feed.js";
 import { connectBranch, connectThread } from "../cluster/thread-connect.js";
 import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { filterQuery } from "../cluster/run-filter.js";
-import { readBranch, readThread } from "../cluster/history.js";
+import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import {
   Level,
   cancelCausesLevel,

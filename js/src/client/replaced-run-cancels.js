@@ -1,6 +1,6 @@
 // If a user edits a message, the runs that came after it are obsolete, and so are their open interrupts. This file
 // cancels them, for `submit` and for the adapter of the AI SDK.
-import { readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { changesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/api-paths.js";
 import { fallback } from "../errors.js";

@@ -3,9 +3,9 @@
 //
 // The frontend also posts its `list` of messages: `list.sending` are the new ones at its end, and `list.earlier` all
 // others. A *plan* compares that list with the log: which tool results are new, and which turns an edit replaces.
-import { readBranch, readThread } from "../cluster/history.js";
+import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import { isUser } from "../conversation/turns.js";
-import { approves, outdatedApprovalError } from "../conversation/interrupt-options.js";
+import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
 import { fallback } from "../errors.js";
 import { readAndPlan, createRun } from "./submit-request.js";
 /** @import { Json, Nodes } from "../types.js" */

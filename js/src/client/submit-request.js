@@ -4,10 +4,10 @@
 //
 // A *plan* is the result of comparing the list with the thread: whether the list repeats a run, replaces earlier turns,
 // or adds to them (see posted-messages-plan.js).
-import { readBranch, readThread } from "../cluster/history.js";
+import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import { hasMessage, isUser } from "../conversation/turns.js";
 import { askAsAllowed } from "./ask.js";
-import { readPlan } from "./posted-messages-requests.js";
+import { readPlan } from "./posted-messages-plan-reads.js";
 /** @import { List, Rules } from "../conversation/posted-messages-plan.js" */
 /** @import { AskOptions, Branch, Client, Json, SubmitOptions } from "../types.js" */
 

@@ -7,7 +7,7 @@
 import { AppendStream } from "./append-stream.js";
 import { runPath } from "./api-paths.js";
 import { AppendPacer } from "./append-pacing.js";
-import { lookUpAppend } from "./rejections.js";
+import { lookUpAppend } from "./proxy-rejected-writes.js";
 import { postAppends, isRejection, batchLength } from "./shared-append-request.js";
 /** @import { WaitingAppend } from "./shared-append-request.js" */
 
@@ -23,7 +23,7 @@ import { postAppends, isRejection, batchLength } from "./shared-append-request.j
  * @property {number} patienceMs the timeout of all attempts together
  * @property {() => number} [extraMs] extends that timeout
  * @property {(tail: number) => void} [onFence] is called if a proxy has rejected the append, and a small placeholder
- *   event (a fence) was stored with its producer number instead. See rejections.js
+ *   event (a fence) was stored with its producer number instead. See proxy-rejected-writes.js
  */
 
 /** While this many requests are in progress, further appends wait for a shared request. */

@@ -1,7 +1,7 @@
 // Searches the branches of a thread, and finds where a new branch begins. An edit or a regenerated reply starts a new
 // branch. All ids are those of the cluster.
 import { fallback } from "../errors.js";
-import { readBranch } from "./history.js";
+import { readBranch } from "./thread-and-branch-reads.js";
 import { threadPath } from "./api-paths.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 

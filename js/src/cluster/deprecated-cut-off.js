@@ -2,7 +2,7 @@
 //
 // A run can get the decision on an interrupt, begin its steps, and then fail, be cancelled or be lost. The cluster then
 // opens the interrupt again. `cutOff` tells the next run that the approved action may have begun already.
-import { decisionsIn } from "../conversation/interrupt-options.js";
+import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { isStepRecord } from "../events.js";
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object-cache.js";

@@ -1,11 +1,11 @@
 // Finds the tool call that an approval is about, exactly as the approver has seen it. Later runs can change a call in
 // the conversation, so the call is read from the interrupted run.
-import { findCall } from "../conversation/call-ids.js";
-import { approves, outdatedApprovalError } from "../conversation/interrupt-options.js";
+import { findCall } from "../conversation/tool-call-ids.js";
+import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
 import { fallback } from "../errors.js";
 import { runPath } from "./api-paths.js";
 /** @import { History, Init, Json, Nodes } from "../types.js" */
-/** @import { InterruptEntry } from "../conversation/interrupt-options.js" */
+/** @import { InterruptEntry } from "../conversation/interrupts-and-decisions.js" */
 
 /**
  * Returns the decision with which a run has resolved an interrupt about a tool call, if there is one.

@@ -9,7 +9,7 @@ import { pause } from "../platform/timers.js";
 import { ForeignAnswer, jsonOf, problemOf } from "./proxy-responses.js";
 import { NodeHttp, hasCustomDispatcher, isUnwrappedNodeFetch } from "./nodejs-http.js";
 import { followRedirects, redirectKeepsRequests } from "./redirects.js";
-import { resolveRejection } from "./rejections.js";
+import { resolveRejection } from "./proxy-rejected-writes.js";
 import { RequestSlots } from "./request-slots.js";
 import { hasUnknownOutcome, unreachable } from "./request-failures.js";
 import { Attempt } from "./request-attempt.js";
@@ -28,7 +28,8 @@ import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.j
  * @property {AbortSignal} [signal]
  * @property {number} [patienceMs] the timeout of all attempts together
  * @property {() => number} [extraMs] extends that timeout. It is called after each failure
- * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
+ * @property {import("./proxy-rejected-writes.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the
+ *   request
  * @property {boolean} [isUnknown] the caller has already made an attempt whose outcome is unknown
  * @property {boolean} [urgent] a lease or a cancel depends on the request, so it does not wait for a request slot
  * @property {boolean} [sendsClock] adds the time of each attempt, so that the node can convert a time in the body to

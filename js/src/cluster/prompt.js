@@ -1,9 +1,9 @@
 // Reads the prompt of a run: the conversation up to its user message, which a node converts for the API of a provider.
 import { RunlogError, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
-import { addAttachmentsFrom } from "./attachment-reuse.js";
+import { addAttachmentsFrom } from "./attachment-cache-prefill.js";
 import { conversationCacheOf } from "./conversation-cache.js";
-import { firstRunOf } from "./run-history.js";
+import { firstRunOf } from "./agent-conversation-reads.js";
 import { isTransient } from "./request-failures.js";
 import { threadPath } from "./api-paths.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */

@@ -1,7 +1,7 @@
 // Puts together the headers of a request to a node: the credential, the trace context, the client's clock, and what
 // proxies and nodes of other versions need.
 import { traceHeader } from "../platform/tracing.js";
-import { warnOfKeyInFrontend } from "./access.js";
+import { warnOfKeyInFrontend } from "./credential-checks.js";
 import { packageLevel } from "./levels.js";
 /** @import { Init } from "./nodes.js" */
 

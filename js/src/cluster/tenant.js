@@ -1,5 +1,5 @@
 // Adds the prefix of a client's tenant to the ids that it sends, and removes it from those that it receives.
-import { grantsOf } from "./access.js";
+import { grantsOf } from "./credential-checks.js";
 import { isTaken } from "../events.js";
 /** @import { Grant, Nodes } from "../types.js" */
 

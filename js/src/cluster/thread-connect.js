@@ -2,7 +2,7 @@
 // `scope` selects `connectThread` or `connectBranch`. The caller has already added the tenant's prefix to all ids.
 import { conversationCacheOf } from "./conversation-cache.js";
 import { checkEventStream } from "./proxy-responses.js";
-import { readBranch, readThread } from "./history.js";
+import { readBranch, readThread } from "./thread-and-branch-reads.js";
 import { runPath, threadPath } from "./api-paths.js";
 /** @import { Init, Json, Nodes } from "../types.js" */
 

@@ -1,6 +1,6 @@
 // The decision on an interrupt can edit the arguments of a tool call. This module checks whether such edits come from
 // somebody who may choose those arguments.
-import { firstRunOf } from "./run-history.js";
+import { firstRunOf } from "./agent-conversation-reads.js";
 import { readRun, runPath } from "./api-paths.js";
 /** @import { HeldRun, Nodes } from "../types.js" */
 

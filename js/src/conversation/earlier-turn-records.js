@@ -1,6 +1,6 @@
 // Fetches the step records of the earlier turns of a conversation. Each turn is a run of the same branch. Its records
 // have what the messages do not show, such as the errors of model calls.
-import { branchRuns } from "../cluster/run-history.js";
+import { branchRuns } from "../cluster/agent-conversation-reads.js";
 import { runPath } from "../cluster/api-paths.js";
 import { mayNotReadStepsWarning } from "../cluster/prompt.js";
 import { hasCode } from "../errors.js";

@@ -1,7 +1,7 @@
 // A run can store the denial of a tool call and then fail, so that the interrupt opens again. If the user then approves
 // the call, the history still has the denial as the call's result. This file removes it.
-import { asSent } from "./call-ids.js";
-import { isApprovedBy } from "./interrupt-options.js";
+import { asSent } from "./tool-call-ids.js";
+import { isApprovedBy } from "./interrupts-and-decisions.js";
 /** @import { History } from "../types.js" */
 
 /**

@@ -4,7 +4,7 @@
 // Libraries split and join the messages of a reply in their own ways. So the list is compared with the log by turns: a
 // turn is a user message and all messages up to the next one. `asSent` removes the suffix with which the log makes a
 // reused id unique.
-import { asSent } from "./call-ids.js";
+import { asSent } from "./tool-call-ids.js";
 import { isUser, lastTurnOf, turnIn } from "./turns.js";
 import { isEmptyReply } from "./posted-message-filters.js";
 import { resultsFor } from "./posted-result-matching.js";

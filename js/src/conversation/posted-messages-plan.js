@@ -2,7 +2,7 @@
 // and plans the next run: is it a new message, an edit, a regenerated reply, a tool result or a retry?
 //
 // `submit` and the adapter of the AI SDK both follow these rules. The module reads and writes nothing:
-// client/posted-messages-requests.js does that. All ids are those of the cluster.
+// client/posted-messages-plan-reads.js does that. All ids are those of the cluster.
 //
 // The "end" of a list is its last turn before the messages that the user is sending now. The new run continues there.
 //

@@ -3,7 +3,7 @@
 //
 // Models reuse the ids of calls. The log then calls the second `c1` `c1--2`, while the frontend can still have `c1`.
 // `asSent` removes such a suffix, and so returns the id as the model has sent it.
-import { asSent } from "./call-ids.js";
+import { asSent } from "./tool-call-ids.js";
 import { hasMessage, isUser } from "./turns.js";
 import { isResult, withoutExtras } from "./posted-message-filters.js";
 /** @import { Json } from "../types.js" */

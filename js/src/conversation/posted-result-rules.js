@@ -1,6 +1,6 @@
 // A frontend runs some tools itself, and posts their results in its list of messages (see posted-messages-plan.js).
 // This file decides whether such a result may start a run, and whether another tab has sent it already.
-import { asSent, findCall } from "./call-ids.js";
+import { asSent, findCall } from "./tool-call-ids.js";
 import { hasMessage, lastTurnOf } from "./turns.js";
 import { queuedIn } from "./posted-queue-edits.js";
 /** @import { Json } from "../types.js" */

@@ -12,7 +12,7 @@
 import { mostLikelyOf, explainsError, isQuoted } from "./attachment-suspects.js";
 import { matcherOf } from "./attachment-call-matching.js";
 /** @import { Json } from "../types.js" */
-/** @import { Call } from "./model-call-outcomes.js" */
+/** @import { Call } from "./model-error-classification.js" */
 /** @import { Suspect } from "./attachment-suspects.js" */
 
 /**

@@ -2,7 +2,7 @@
 // host can change the conversation before it becomes a prompt, for example by resizing images or dropping messages. So
 // the attachments of the prompt must first be traced back to those of the conversation.
 import { partsOf, attachmentsOf, textOf } from "./attachment-parts.js";
-import { sampleOf } from "./attachment-names.js";
+import { sampleOf } from "./prompt-attachment-hashes.js";
 /** @import { Json } from "../types.js" */
 
 /** The note that a model gets instead of a rejected attachment. */

@@ -11,9 +11,9 @@
 //
 // AG-UI's *_CHUNK events have no START and END. The first chunk of a text opens a *stream*, later chunks may omit its
 // id, and most other events close it. So each side tracks its open streams (`ChunkStreams`), to know a chunk's text.
-import { ChunkStreams } from "./chunk-streams.js";
+import { ChunkStreams } from "./chunk-event-tracking.js";
 import { divergedError, noticeFingerprintOf } from "./event-comparison.js";
-import { ParsedEvent } from "./parsed-event.js";
+import { ParsedEvent } from "./replay-event-classification.js";
 import { UnmatchedEvents } from "./unmatched-events.js";
 
 /** How many characters one side may be ahead of the other one. */

@@ -11,8 +11,8 @@
 import { differenceOf, divergedError, hintOf, noticeFingerprintOf } from "./event-comparison.js";
 import { UnmatchedNotices } from "./unmatched-notices.js";
 import { UnmatchedTexts } from "./unmatched-texts.js";
-/** @import { ChunkStreams } from "./chunk-streams.js" */
-/** @import { ParsedEvent } from "./parsed-event.js" */
+/** @import { ChunkStreams } from "./chunk-event-tracking.js" */
+/** @import { ParsedEvent } from "./replay-event-classification.js" */
 
 /** The stored events that the replay has yet to send. */
 export class UnmatchedEvents {

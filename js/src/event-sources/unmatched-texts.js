@@ -6,7 +6,7 @@
 // *barrier*, such as RUN_FINISHED, is a bound of all texts. `stored` is an event of the log, and `sent` one of the
 // replay.
 import { divergedError } from "./event-comparison.js";
-/** @import { ParsedEvent } from "./parsed-event.js" */
+/** @import { ParsedEvent } from "./replay-event-classification.js" */
 
 /**
  * @typedef {Object} Segment one item in the queue of a text

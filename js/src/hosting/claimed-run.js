@@ -2,7 +2,7 @@
 // it builds the context that the agent gets, calls the agent, and reports the outcome to the program.
 //
 // The response to the claim usually has the run's input, messages and metadata. What it lacks is read here.
-import { readInput, readMessages } from "../cluster/run-history.js";
+import { readInput, readMessages } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
 import { inputsOf } from "./run-input.js";

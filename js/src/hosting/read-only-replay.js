@@ -5,7 +5,7 @@
 // no new step begins. The replay is stopped when the agent has called all recorded steps. It stops with the error code
 // "released", as if the host had given the run back, which is no failure.
 import { AppendBatcher } from "../cluster/append-batching.js";
-import { readInput, readMessages } from "../cluster/run-history.js";
+import { readInput, readMessages } from "../cluster/agent-conversation-reads.js";
 import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { Clock } from "../lease/clock.js";

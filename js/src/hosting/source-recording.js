@@ -16,7 +16,7 @@ import { errorEvent } from "../records/terminal-event.js";
 import { warnOnce } from "../warnings.js";
 import { Queue } from "./async-queue.js";
 import { failRun, statusOf } from "./run-ending.js";
-import { leaveRun } from "./run-release.js";
+import { leaveRun } from "./stopped-run-cleanup.js";
 /** @import { HeldRun, Nodes, Outcome, Tenant } from "../types.js" */
 
 /**

@@ -1,7 +1,7 @@
 // A held run is a run whose lease this process has. This file classifies the errors that its requests can get, and
 // creates the errors that stop its work.
 import { isTransient } from "../cluster/request-failures.js";
-import { CallInDoubt } from "../cluster/rejections.js";
+import { CallInDoubt } from "../cluster/proxy-rejected-writes.js";
 import { RunlogError, hasCode } from "../errors.js";
 
 /**

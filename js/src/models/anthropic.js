@@ -5,7 +5,7 @@
 // are stored as one "block frame", `{ index, content_block, deltas }`, with the deltas concatenated. The other events,
 // such as `message_start`, are stored as they came, except `ping`. A block frame is the only frame without a `type`.
 import { tryParseJson } from "../json.js";
-import { isBuiltInBlock, readExtras } from "./anthropic-extras.js";
+import { isBuiltInBlock, readExtras } from "./anthropic-tools-and-sources.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./provider-json.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */

@@ -12,8 +12,8 @@
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
-import { earlierCallsOf } from "./calls-of-earlier-runs.js";
-import { extrasOf } from "./reply-extras.js";
+import { earlierCallsOf } from "./earlier-tool-calls.js";
+import { extrasOf } from "./built-in-tools-and-sources.js";
 import { objectsIn } from "./provider-json.js";
 import { earlierReplies } from "./recorded-model-calls.js";
 import { generatedCallId } from "./unique-tool-call-ids.js";
@@ -87,7 +87,7 @@ export function emitExtras(writer, request, body, callIds) {
  * Returns a function that chooses the ids for each extra of one reply.
  * @param {Writer} writer
  * @param {string[]} programCallIds the ids of the reply's calls of the program's tools
- * @returns {(extra: import("./reply-extras.js").Extra, at: number) => ExtraIds}
+ * @returns {(extra: import("./built-in-tools-and-sources.js").Extra, at: number) => ExtraIds}
  */
 function idChooser({ steps, attempt, liveEvents }, programCallIds) {
   const takenIds = new Set(programCallIds);
@@ -146,7 +146,7 @@ export async function builtInResults(steps, { input, previous_response_id, conve
 
 /**
  * Returns the AG-UI events of an extra.
- * @param {import("./reply-extras.js").Extra} extra
+ * @param {import("./built-in-tools-and-sources.js").Extra} extra
  * @param {ExtraIds} ids
  */
 function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {

@@ -2,7 +2,7 @@
 // one chunk, which is stored, and generates a stream from that chunk again. A choice is one of several alternative
 // replies, and usually there is only one.
 import { tryParseJson } from "../json.js";
-import { mergeDelta, mergeToolCallDelta } from "./chat-completions-deltas.js";
+import { mergeDelta, mergeToolCallDelta } from "./chat-completions-delta-merging.js";
 import { emptyObject, objectsIn, overlay, textIn } from "./provider-json.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 

@@ -2,7 +2,7 @@
 // replies, and chat-completions-stream.js deals with its streams. `Format` in api-format.js describes each function.
 //
 // A reply has a list of `choices`, which are alternatives. Usually there is only one, and only the first one counts.
-import { readExtras } from "./chat-completions-extras.js";
+import { readExtras } from "./chat-completions-tools-and-sources.js";
 import { ChunkJoiner, bodyOf, deltaPatterns, generateStream, piecesIn } from "./chat-completions-stream.js";
 import { objectsIn, outputTokensOf, textIn } from "./provider-json.js";
 import { dataEvent, done } from "./sse.js";

@@ -7,18 +7,18 @@
 //
 // A scope is the agent, or the function of one step. `steps.toolPlaces` maps the id of each tool call whose tool has
 // begun in this run to the `prefix` of the scope that runs it.
-import { asSent, shortIdOf } from "../conversation/call-ids.js";
-import { approves, denies } from "../conversation/interrupt-options.js";
+import { asSent, shortIdOf } from "../conversation/tool-call-ids.js";
+import { approves, denies } from "../conversation/interrupts-and-decisions.js";
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 import { warnOnce } from "../warnings.js";
-import { earlierCallsOf, undecidedInterruptAbout } from "./calls-of-earlier-runs.js";
+import { earlierCallsOf, undecidedInterruptAbout } from "./earlier-tool-calls.js";
 import { expectedCallsOf } from "./expected-tool-calls.js";
 import { failRun } from "./failure-reporting.js";
 import { isInTool } from "./run-binding.js";
 import { closestCalls, hasAllValuesOf, hasValues, parseArguments } from "./tool-argument-similarity.js";
 import { isRecorded, notApprovedError } from "./tool-call-matching.js";
-/** @import { EarlierCall } from "./calls-of-earlier-runs.js" */
+/** @import { EarlierCall } from "./earlier-tool-calls.js" */
 /** @import { Caller } from "./run-binding.js" */
 /** @import { Invocation, Match } from "./tool-call-matching.js" */
 

@@ -1,7 +1,7 @@
 // A response of Gemini has candidates (alternative replies, usually one), each with a list of parts. A stream is a
 // series of such responses, called chunks. This file joins them into one response, which is stored, and splits that
 // into chunks again.
-import { isBuiltInPart } from "./gemini-extras.js";
+import { isBuiltInPart } from "./gemini-tools-and-sources.js";
 import { emptyObject, objectsIn, overlay } from "./provider-json.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 

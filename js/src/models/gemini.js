@@ -2,7 +2,7 @@
 // deals with its streams. `Format` in api-format.js describes each function.
 //
 // A reply has `candidates`, which are alternatives, each with a list of parts. Only the first candidate counts.
-import { readExtras } from "./gemini-extras.js";
+import { readExtras } from "./gemini-tools-and-sources.js";
 import { ChunkJoiner, chunksOf, deltaPatterns, partsOf, pieceOf } from "./gemini-stream.js";
 import { objectsIn, sum, textIn } from "./provider-json.js";
 import { dataEvent } from "./sse.js";

@@ -10,7 +10,7 @@ import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";
 import { digest } from "../platform/digest.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { conversationOf, storeDenials } from "./calls-of-earlier-runs.js";
+import { conversationOf, storeDenials } from "./earlier-tool-calls.js";
 import { frameworks } from "./framework-histories.js";
 import { wasRequested } from "./recorded-model-calls.js";
 import { responses } from "./openai-responses.js";

@@ -1,7 +1,7 @@
 // Reads a stream of OpenAI's Responses API. A reply is a list of output items, such as messages, reasoning and tool
 // calls. The last event repeats the whole reply, so only that event is kept. From the events before it, this file takes
 // the pieces of output that the run publishes live.
-import { isBuiltInItem } from "./openai-responses-extras.js";
+import { isBuiltInItem } from "./openai-responses-tools-and-sources.js";
 import { objectsIn } from "./provider-json.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 

@@ -3,7 +3,7 @@
 //
 // A reply is a list of output items, such as messages, reasoning and tool calls. The last event of a stream repeats the
 // whole reply, so only that event is stored, and the other events can be generated from it.
-import { readExtras } from "./openai-responses-extras.js";
+import { readExtras } from "./openai-responses-tools-and-sources.js";
 import { generateStream } from "./openai-responses-stream-generation.js";
 import { EventJoiner, deltaPatterns, piecesIn } from "./openai-responses-stream.js";
 import { objectsIn, outputTokensOf, textIn } from "./provider-json.js";

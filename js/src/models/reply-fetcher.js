@@ -2,13 +2,13 @@
 // conversation while it arrives, and returns the value for the step record. A failed attempt throws a ModelError, which
 // the step retries or stores. "The library" is the provider's SDK that has called `fetch`. A "silent" model call stays
 // out of the conversation. reply-record.js describes the fields of the stored reply.
-import { markOf } from "../conversation/attachment-names.js";
+import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
 import { anthropic } from "./anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background-responses.js";
 import { builtInResults, emitExtras } from "./built-in-tool-events.js";
-import { earlierCallsOf } from "./calls-of-earlier-runs.js";
+import { earlierCallsOf } from "./earlier-tool-calls.js";
 import { LiveEvents } from "./live-events.js";
 import { abortedError, asModelError, brokeOffCode, errorOfResponse, noReplyError } from "./model-error.js";
 import { isEventStream, keptHeaders, readReply } from "./reply-reading.js";

@@ -1,7 +1,7 @@
 // Reads the response of a model provider into the value that the step stores (see reply-record.js). While it reads, it
 // passes the model's output on to the live events of the run, and reports the token usage. A frame is one JSON event of
 // a stream. To *join* frames is to merge their deltas, which the `joiner` of each API format does.
-import { shortIdOf } from "../conversation/call-ids.js";
+import { shortIdOf } from "../conversation/tool-call-ids.js";
 import { canonicalJson, isObject } from "../json.js";
 import { isUnfinished } from "./background-responses.js";
 import { noReplyError, readOrFail, throwErrorIn } from "./model-error.js";

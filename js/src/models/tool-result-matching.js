@@ -3,7 +3,7 @@
 //
 // A "silent" model call is one that stays out of the conversation. So do its tool calls. "The library" is the
 // provider's SDK that sends the requests.
-import { asSent } from "../conversation/call-ids.js";
+import { asSent } from "../conversation/tool-call-ids.js";
 import { nameAndArgsOf } from "./tool-results-in-requests.js";
 /** @import { SentResult } from "./tool-results-in-requests.js" */
 
@@ -16,7 +16,7 @@ import { nameAndArgsOf } from "./tool-results-in-requests.js";
  * @property {string} [replyId] the message id of the reply that has this call. It is missing if that reply is silent,
  *   and "" if it belongs to an earlier run
  * @property {string} [resultsDigest] the hash of the tool results in the request whose reply has this call
- * @property {import("./calls-of-earlier-runs.js").EarlierCall} [earlier] set for a call of an earlier run
+ * @property {import("./earlier-tool-calls.js").EarlierCall} [earlier] set for a call of an earlier run
  * @property {boolean} [hasResult] whether its result is stored, by an earlier host or from a request
  * @property {boolean} [isDelivered] whether the library has got this call on this host
  * @property {boolean} [isPaired] whether the result of this call has been found in a request

@@ -6,10 +6,10 @@
 // *silent* request, such as that of a guardrail, stays out of the conversation, and so do the tool calls of its reply.
 //
 // tool-result-matching.js finds the call of one result, and tool-result-storing.js stores the result.
-import { shortIdOf } from "../conversation/call-ids.js";
+import { shortIdOf } from "../conversation/tool-call-ids.js";
 import { canonicalJson } from "../json.js";
 import { perObject } from "../platform/per-object-cache.js";
-import { earlierCallsOf } from "./calls-of-earlier-runs.js";
+import { earlierCallsOf } from "./earlier-tool-calls.js";
 import { earlierReplies } from "./recorded-model-calls.js";
 import { callsIn } from "./reply-record.js";
 import { formatNamed } from "./request-recognition.js";

@@ -6,7 +6,7 @@
 import { resultEvent } from "../events.js";
 import { escaped } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
-import { conversationOf, isDeniedOrCancelled } from "./calls-of-earlier-runs.js";
+import { conversationOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
 import { durableToolNames } from "./expected-tool-calls.js";
 import { isSilentCall } from "./tool-result-matching.js";
 import { contentOf } from "./tool-results-in-requests.js";

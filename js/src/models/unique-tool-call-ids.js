@@ -3,7 +3,7 @@
 //
 //   - `replaceRepeatedIds` changes the reply itself, so the provider's library sees the new ids
 //   - `reserveCallIds` chooses the ids for the conversation, which the library does not see
-import { asSent } from "../conversation/call-ids.js";
+import { asSent } from "../conversation/tool-call-ids.js";
 import { isObject } from "../json.js";
 import { objectsIn } from "./provider-json.js";
 /** @import { Json, ModelRequest } from "../types.js" */

@@ -1,5 +1,6 @@
 // A step record stores an exception as JSON, in a form that the packages of all languages share: a `Cause`. This file
-// converts one exception to that form, and builds an error from it again. It ignores the errors that an exception wraps.
+// converts one exception to that form, and builds an error from it again. It ignores the errors that an exception
+// wraps.
 import { hasCode } from "../errors.js";
 import { cut, textOf } from "../steps/errors.js";
 import { publicText } from "../steps/public-error.js";

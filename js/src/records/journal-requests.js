@@ -41,7 +41,8 @@ export function parseRow(item) {
 }
 
 /**
- * Reports whether a run directly follows the run whose interrupts it resumes. Then no other run has resumed them before.
+ * Reports whether a run directly follows the run whose interrupts it resumes. Then no other run has resumed them
+ * before.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  */

@@ -12,7 +12,7 @@ import { afterTurn, quickTurns } from "../platform/timers.js";
 import { RecordedModelCalls, isModelCall } from "./dropped-model-calls.js";
 import { MissingCallTimer } from "./missing-call-timer.js";
 import { makeCallbackStepsOptional, recordedOrderOf } from "./recorded-order.js";
-import { OptionalResults } from "./retry-optional-results.js";
+import { OptionalResults } from "./optional-result-order.js";
 import { SameNameOrder } from "./same-name-warning.js";
 /** @import { Entry, Recorded, Stored } from "./recorded-order.js" */
 

@@ -5,9 +5,9 @@
 // interrupt reopens. An approval is *outdated* if its call cannot run any more.
 import { callIn, resolutionOf } from "../cluster/interrupt-call-lookup.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits-check.js";
-import { readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { runPath } from "../cluster/api-paths.js";
-import { approves, outdatedApprovalError, denies } from "../conversation/interrupt-options.js";
+import { approves, outdatedApprovalError, denies } from "../conversation/interrupts-and-decisions.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { canonicalJson, tryParseJson } from "../json.js";
 import { warnOnce } from "../warnings.js";

@@ -1,7 +1,7 @@
 // When the agent has returned and its steps have ended, the host checks the run's tool calls and interrupts. Only then
 // does it write RUN_FINISHED. A check that fails makes the run fail instead.
 import { lifetimesLevel, retriesLevel } from "../cluster/levels.js";
-import { expectsApproval, isRestricted } from "../conversation/interrupt-options.js";
+import { expectsApproval, isRestricted } from "../conversation/interrupts-and-decisions.js";
 import { warnOfUnknownCalls } from "../runtime/determinism-warnings.js";
 /** @import { Parts, Scope } from "../types.js" */
 

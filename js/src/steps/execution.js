@@ -10,11 +10,11 @@
 //
 // Other copies of this package use `Steps` and the objects that it leads to. So their public properties keep their
 // names.
-import { readInput } from "../cluster/run-history.js";
+import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
 import { readPrompt } from "../cluster/prompt.js";
 import { EarlierRecords } from "../conversation/earlier-turn-records.js";
-import { decisionsIn } from "../conversation/interrupt-options.js";
+import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
@@ -33,10 +33,10 @@ import { completionChecks } from "./completion-checks.js";
 import { createParts } from "./execution-parts.js";
 import { PendingSteps } from "./pending-steps.js";
 import { StepPerformer } from "./replay-or-run.js";
-import { createReplayOrder } from "./replay-setup.js";
+import { createReplayOrder } from "./replay-order-factory.js";
 import { readHistoryAndDecisions, withEarlierResults } from "./run-conversation.js";
 import { runMethodsOf } from "./run-methods.js";
-import { giveBackIfDiverged } from "./run-release.js";
+import { giveBackIfDiverged } from "./release-events.js";
 import { RunStartup } from "./run-startup.js";
 import { Scope } from "./scope.js";
 import { StepCalls } from "./step-call.js";

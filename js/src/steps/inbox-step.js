@@ -1,8 +1,9 @@
 // The step `inbox` returns the user messages that are queued behind the run. If none is queued, it waits for one, until
 // its deadline or until its AbortSignal aborts.
 //
-// An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. If the agent has passed
-// no AbortSignal to say so, `task.audience` (lost-race-detection.js) finds out whether any code still awaits the inbox.
+// An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. If the agent has
+// passed no AbortSignal to say so, `task.audience` (lost-race-detection.js) finds out whether any code still awaits the
+// inbox.
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { Inbox } from "./inbox.js";

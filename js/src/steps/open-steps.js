@@ -7,7 +7,7 @@ import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
 import { decideRelease, waitsForChildren, waitsOnlyForAbortableInboxes } from "./idle-release.js";
-import { WorkCounter } from "./wait-group.js";
+import { WorkCounter } from "./work-counter.js";
 /** @import { HeldRun, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./wait-scheduler.js" */
 

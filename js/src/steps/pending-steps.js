@@ -1,5 +1,5 @@
-// An agent can return while steps that it has not awaited still run. Their outcomes belong into the log, so the run ends
-// only after them. This file waits for such steps, and warns of those that take long.
+// An agent can return while steps that it has not awaited still run. Their outcomes belong into the log, so the run
+// ends only after them. This file waits for such steps, and warns of those that take long.
 import { pause } from "../platform/timers.js";
 /** @import { Scope } from "../types.js" */
 
@@ -18,7 +18,7 @@ export class PendingSteps {
 
   /**
    * @param {string} runId
-   * @param {import("./wait-group.js").WorkCounter} replaying counts the pending steps that have a stored result
+   * @param {import("./work-counter.js").WorkCounter} replaying counts the pending steps that have a stored result
    */
   constructor(runId, replaying) {
     this.#runId = runId;

@@ -8,7 +8,7 @@
 // A `task` is one call of a step, and its `scope` is the calling code: the agent, or the function of another step.
 // `scope.past` has the step records of earlier hosts, and `scope.order` makes results reach that code in the order of
 // the log.
-import { firstRunOf } from "../cluster/run-history.js";
+import { firstRunOf } from "../cluster/agent-conversation-reads.js";
 import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
 import { outcomeOf, storeCopy, storeInterruption } from "../records/step-outcome.js";

@@ -3,7 +3,7 @@
 // There is only one `run`, but code inside a step can call it, too. So each method first finds the *scope* of its
 // caller, which is the agent or the function of a step, and then acts in that scope.
 import { jobsLevel } from "../cluster/levels.js";
-import { needsOf, withExpects, withNeeds } from "../conversation/interrupt-options.js";
+import { needsOf, withExpects, withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { checkOptions, warnOfOptions } from "../options/option-checks.js";
 import { currentScope, followsAwait } from "../runtime/async-context.js";
 import { expiryOf, nameOf } from "./argument-checks.js";

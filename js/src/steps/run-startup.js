@@ -4,7 +4,7 @@ import { RunlogError } from "../errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { tooManyCutOffsError } from "../lease/held-run-errors.js";
 import { containUnhandledErrors } from "../runtime/unhandled-errors.js";
-import { eventsBeforeRelease } from "./run-release.js";
+import { eventsBeforeRelease } from "./release-events.js";
 /** @import { Json, Parts } from "../types.js" */
 
 /**

@@ -2,7 +2,7 @@
 //
 // A function cannot be killed. After a timeout, or when the host stops, its attempt ends at once, but the function may
 // continue. So attempts and functions are counted separately.
-import { WorkCounter } from "./wait-group.js";
+import { WorkCounter } from "./work-counter.js";
 /** @import { Attempt, Parts } from "../types.js" */
 /** @import { AttemptState } from "./step-runner.js" */
 

@@ -8,9 +8,9 @@ import { enter } from "../runtime/async-context.js";
 import { Races } from "../runtime/lost-race-detection.js";
 import { LateCalls } from "./calls-after-stop.js";
 import { CodeChanges } from "./code-changes.js";
-import { stepMethodsOf } from "./step-methods.js";
+import { stepMethodsOf } from "./step-starting-methods.js";
 import { StepNumbers, escaped } from "./step-names.js";
-import { WorkCounter } from "./wait-group.js";
+import { WorkCounter } from "./work-counter.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 

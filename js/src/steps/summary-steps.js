@@ -1,10 +1,10 @@
 // With the option `summarize`, a host replaces the older messages of a long conversation with a summary, before the
 // agent starts. The node says when a summary is due, and which messages it covers. The user's function `write` makes
 // the text. Each summary is a step (`%summary#1`, `%summary#2`, …), so that a new host does not write it again.
-import { readSummarized } from "../cluster/run-history.js";
+import { readSummarized } from "../cluster/agent-conversation-reads.js";
 import { summaryType } from "../events.js";
 /** @import { Attempt, Json, Parts, Summarize } from "../types.js" */
-/** @import { NextSummary, StoredSummary } from "../cluster/run-history.js" */
+/** @import { NextSummary, StoredSummary } from "../cluster/agent-conversation-reads.js" */
 
 const prefix = "%summary#";
 

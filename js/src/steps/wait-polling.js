@@ -1,5 +1,5 @@
-// Only the cluster knows when a user message arrives, or a child run ends. While steps wait for these, the host keeps one
-// long poll open for all of them. When a wait begins or ends, it replaces that request.
+// Only the cluster knows when a user message arrives, or a child run ends. While steps wait for these, the host keeps
+// one long poll open for all of them. When a wait begins or ends, it replaces that request.
 import { pause } from "../platform/timers.js";
 /** @import { Clock, HeldRun } from "../types.js" */
 /** @import { Child } from "./child-calls.js" */

@@ -29,9 +29,7 @@ import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
  * @property {Child} [child]
  */
 
-/**
- * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait
- */
+/** @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} OpenWait */
 
 /** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
 const rereadMs = 10_000;

@@ -54,7 +54,10 @@ export function checkGivenCall(approved, call, messages) {
   // A model message has the name and the arguments in `function`, and a UI message has them in the part itself.
   const { name, arguments: args } = firstCopy.function ?? firstCopy;
   // Two more inputs are allowed: the one that the interrupt has shown, and the approver's edit.
-  approved.checkGiven(call, { name, input: parseCallArguments(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
+  approved.checkGiven(call, { name, input: parseCallArguments(args) }, [
+    call.interrupt.metadata?.input,
+    call.editedArgs,
+  ]);
 }
 
 /**

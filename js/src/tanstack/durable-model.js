@@ -3,14 +3,14 @@
 //
 // `chat` is TanStack's agent loop, and a chunk is one of its AG-UI events. A reply is stored in two forms. The value of
 // the step is what the adapter sends. The conversation gets what `chat` yields after its middleware.
-import { markOf } from "../conversation/attachment-names.js";
+import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { digest } from "../platform/digest.js";
 import { withTexts } from "../records/text-deduplication.js";
 import { StepFailed } from "../steps/errors.js";
 import { errorOf, failureIfIncomplete, isEnd, untilAborted, usageOf } from "./adapter-stream.js";
 import { callIdCorrector, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
-import { recordChunk, splitDeltas } from "./reply-replay.js";
+import { recordChunk, splitDeltas } from "./delta-merging.js";
 /** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
 /** @import { Attempt } from "../types.js" */
 

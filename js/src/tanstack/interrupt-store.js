@@ -4,7 +4,7 @@
 //                           `{ interruptId, status, … }` for a decision. Reading applies them in order
 //   interrupt:ID            an index with one value: the thread of that interrupt
 //   interrupts-of-run:RUN   an index with one value: the thread of that run
-import { ValueList, streamNameOf } from "./append-only-lists.js";
+import { ValueList, streamNameOf } from "./stream-backed-lists.js";
 
 /**
  * Returns the store.

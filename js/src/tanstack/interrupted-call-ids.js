@@ -1,7 +1,7 @@
 // A tool call that has raised an interrupt can have two ids. `chat`, the agent loop of TanStack AI, finds the decision
 // on the call by the id that the model has sent. But models can reuse an id, and the transcript then renames the newer
 // call. This file translates between the two.
-import { findCall, openCallIds } from "../conversation/call-ids.js";
+import { findCall, openCallIds } from "../conversation/tool-call-ids.js";
 import { idInChatOf } from "./approved-call-handover.js";
 /** @import { History } from "../types.js" */
 

@@ -1,7 +1,7 @@
 // The state of one `invoke`. TanStack's `chat` calls the model and its tools in a loop, and durable-model.js and
 // durable-tools.js make each of those calls a step. This file reads the chunks (AG-UI events) that `chat` yields, and
 // stores each with the right step. So the log has what the middleware of `chat` lets through, and nothing else.
-import { isApprovedBy, isRestricted, withNeeds } from "../conversation/interrupt-options.js";
+import { isApprovedBy, isRestricted, withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { resultEvent } from "../events.js";
 import { errorOf } from "./adapter-stream.js";
 import { ModelCalls } from "./durable-model.js";

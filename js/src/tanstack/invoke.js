@@ -5,7 +5,7 @@ import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
 import { withNotes } from "../conversation/rejected-attachment-notes.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
-import { needsOf } from "../conversation/interrupt-options.js";
+import { needsOf } from "../conversation/interrupts-and-decisions.js";
 import { callEvents } from "../events.js";
 import { rejectMistakes } from "../options/option-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";

@@ -2,7 +2,7 @@
 // an append-only list, with only the difference: "keep the first 4 messages, and add these 2". When most stored
 // messages are outdated, a save has all messages again, and later reads begin there.
 import { Cache } from "../platform/cache.js";
-import { ValueList, streamNameOf } from "./append-only-lists.js";
+import { ValueList, streamNameOf } from "./stream-backed-lists.js";
 /** @import { Client } from "../types.js" */
 
 /**

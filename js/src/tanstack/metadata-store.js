@@ -1,7 +1,7 @@
 // Implements the store `metadata` of TanStack AI's persistence: a key-value store. Each key has an append-only list in
 // the cluster. The last entry counts: `{ value }`, or `{}` for a deleted key.
 import { hasCode } from "../errors.js";
-import { ValueList, streamNameOf } from "./append-only-lists.js";
+import { ValueList, streamNameOf } from "./stream-backed-lists.js";
 
 /**
  * Returns the store.

@@ -1,6 +1,6 @@
 // The ids of tool calls between a provider and TanStack AI. The log needs ids that are present, short and unique, and
 // some providers send others. This file replaces those in a reply, and maps them back in later prompts.
-import { asSent, numberedCalls, shortIdOf } from "../conversation/call-ids.js";
+import { asSent, numberedCalls, shortIdOf } from "../conversation/tool-call-ids.js";
 
 /** The field of a call's metadata with the provider's id, if that is too long for the log. */
 const originalIdField = "runlog.callId";

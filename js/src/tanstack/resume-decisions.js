@@ -5,7 +5,7 @@
 //
 // A decision "closes" an interrupt if it denies or cancels it. An interrupt is "settled" if its tool call has a result.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
-import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupt-options.js";
+import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
 import { checkGivenCall, idInChatOf } from "./approved-call-handover.js";
 /** @import { History, Json, Steps } from "../types.js" */
 

@@ -62,7 +62,8 @@ export class Writer {
    */
   #heldBackFinish;
   /**
-   * The RUN_FINISHED that sums the usage of all turns so far. Unlike `#heldBackFinish`, it stays when more chunks follow.
+   * The RUN_FINISHED that sums the usage of all turns so far. Unlike `#heldBackFinish`, it stays when more chunks
+   * follow.
    * @type {any}
    */
   #usageSoFar;

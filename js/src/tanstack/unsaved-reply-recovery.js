@@ -1,8 +1,8 @@
 // If a run is stopped or its host dies, TanStack AI does not save the unfinished reply. The log still has it, so the
 // message store adds it when it loads the thread.
-import { readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { runPath } from "../cluster/api-paths.js";
-import { asSent } from "../conversation/call-ids.js";
+import { asSent } from "../conversation/tool-call-ids.js";
 import { withJsonArguments } from "./to-tanstack-messages.js";
 /** @import { Client, RunInfo } from "../types.js" */
 

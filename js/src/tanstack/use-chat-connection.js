@@ -1,7 +1,7 @@
 // The connection with which TanStack AI's `useChat` talks to runlog directly, without a server of the app. It submits
 // each message as a run, tails that run, and loads a thread after a reload. tanstack-page.d.ts describes the API.
 import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
-import { askedBy } from "../conversation/interrupt-options.js";
+import { askedBy } from "../conversation/interrupts-and-decisions.js";
 import { hasCode } from "../errors.js";
 import { optionError } from "../options/value-checks.js";
 import { tailChunks, toChatMessages } from "./to-tanstack-messages.js";

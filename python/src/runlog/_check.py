@@ -12,7 +12,7 @@ from ._api_types import JsonObject
 from ._cluster._nodes import logger
 from ._cluster._paginated_lists import read_rows
 from ._cluster._tenant import Tenant
-from ._hosted_run import Host
+from ._hosted_run_state import Host
 from ._read_only_replay import Finding, ReadOnlyReplay
 from ._run import Agent
 

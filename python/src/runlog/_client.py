@@ -52,7 +52,7 @@ from ._durations import seconds_of
 from ._errors import RunlogError
 from ._events import to_bytes
 from ._handler import LONGEST_INVOCATION, WakeHandler
-from ._hosted_run import Host
+from ._hosted_run_state import Host
 from ._hosting import Hosting, Outcome
 from ._lease._claims import MAX_TAKEOVERS, Claims
 from ._lease._held_run import HeldRun

@@ -2,7 +2,7 @@
 
 `Hosting.run` waits for one of two things. If the agent returns or raises, the host stores the terminal event
 (`_run_ending.py`). If the run stops first, for example after a cancel, a drain or a lost lease, the host cancels the
-agent and tells the cluster (`_run_release.py`).
+agent and tells the cluster (`_stopped_run_cleanup.py`).
 """
 
 import asyncio
@@ -14,12 +14,11 @@ from typing import Any
 
 from ._around_option import hook_for
 from ._errors import RunlogError, original_of
-from ._hosted_run import Host, HostedRun
+from ._hosted_run_state import Host, HostedRun
 from ._lease._held_run import HeldRun
 from ._run import Agent, Run, run_of_agent
 from ._run_end_delay import delay_end
 from ._run_ending import build_completion, finish_steps, store_failure
-from ._run_release import leave_stopped_run
 from ._run_startup import start_up
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
@@ -27,6 +26,7 @@ from ._runtime._deferred_cancels import uninterrupted
 from ._runtime._exit_guard import contain_exits
 from ._runtime._thread_origins import watch_threads
 from ._steps._wait_scheduler import Waits
+from ._stopped_run_cleanup import leave_stopped_run
 
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
 

@@ -14,7 +14,7 @@ from typing import NamedTuple, cast
 from ._api_types import AppendNumbers, AppendResult, JsonObject, LeasedRun
 from ._cluster._append_batching import AppendBatcher
 from ._errors import RunlogError, describe
-from ._hosted_run import Host
+from ._hosted_run_state import Host
 from ._hosting import Hosting, Outcome
 from ._lease._held_run import HeldRun
 from ._lease._leases import Leases

@@ -10,12 +10,12 @@ The package `_attachments` has the details.
 """
 
 from ._api_types import JsonObject
-from ._attachments._evidence import Attachment
-from ._attachments._model_call_outcomes import MAX_NAMES, model_calls_of_run
+from ._attachments._attachment_rejection_state import Attachment
+from ._attachments._model_error_classification import MAX_NAMES, model_calls_of_run
 from ._attachments._placeholders import RejectedMessages
-from ._attachments._prompt_parts import attachment_name, attachments_of, files_in
+from ._attachments._prompt_attachment_hashes import attachment_name, attachments_of, files_in
 from ._attachments._rejected_attachment_detection import Verdicts
-from ._attachments._relevant_runs import read_relevant_runs
+from ._attachments._runs_with_rejection_evidence import read_relevant_runs
 from ._cluster._nodes import logger
 from ._earlier_turn_records import EarlierRecords
 from ._steps._execution import Execution

@@ -27,7 +27,7 @@ from ._steps._execution import Execution
 from ._steps._function_step import StepOptions, perform
 from ._steps._race import race
 from ._steps._scope import escape
-from ._steps._token_usage import spent_so_far
+from ._steps._usage_so_far import spent_so_far
 from ._steps._wait_steps import call_child, sleep, take_inbox
 from ._typed import (
     AnyAgent,

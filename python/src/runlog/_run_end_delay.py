@@ -13,7 +13,7 @@ from collections.abc import Callable
 from ._api_types import JsonObject
 from ._cluster._api_paths import run_path
 from ._errors import RunlogError
-from ._hosted_run import HostedRun
+from ._hosted_run_state import HostedRun
 
 _POLL_INTERVAL = 0.5  # between two reads of the run
 _MAX_END_DELAY = 10.0  # seconds. By default, a host has as long to end a run after a cancel

@@ -13,7 +13,7 @@ from ._api_types import JsonObject
 from ._cluster._levels import LEVEL_9_RETRIES, LEVEL_13_LIFETIMES
 from ._errors import RunlogError
 from ._events import EXPECTS, NEEDS, UNSET, step_record, with_metadata
-from ._hosted_run import HostedRun
+from ._hosted_run_state import HostedRun
 from ._lease._append_sender import REJECTIONS
 from ._records._failures import run_failure_record
 from ._records._terminal_event import error_event, finished_event, usage_field

@@ -10,7 +10,7 @@ from ._api_types import JsonObject
 from ._cluster._nodes import Nodes
 from ._cluster._run_reads import find_run, read_first_input
 from ._errors import RunlogError
-from ._hosted_run import Host, HostedRun
+from ._hosted_run_state import Host, HostedRun
 from ._lease._held_run import HeldRun
 from ._lease._run_writer import RunWriter
 from ._records._journal import Journal

@@ -22,8 +22,8 @@ from ._events import BY_ALIAS, WITHDRAWN, call_events, step_record, to_text
 from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import with_checked_methods
-from ._records._steps_by_name import StepsByName
 from ._records._steps_of_earlier_resumes import StepOrigin
+from ._records._unordered_replay import StepsByName
 from ._usage_fields import checked_usage
 
 # The name of the step that summarizes a conversation. No step of a user has it, because `escape` encodes "%".

@@ -6,8 +6,8 @@ attachment of the conversation has. Unknown names are paired, from the end, with
 If the conversation has the attachments [a, b] and a call names [a, x], then x stands for b.
 """
 
-from ._evidence import Attachment
-from ._model_call_outcomes import MAX_NAMES, ModelCall
+from ._attachment_rejection_state import Attachment
+from ._model_error_classification import MAX_NAMES, ModelCall
 
 
 class NameMatcher:

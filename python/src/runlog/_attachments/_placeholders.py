@@ -12,8 +12,8 @@ from typing import Any
 
 from .._api_types import JsonObject
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER
-from ._evidence import Attachment
-from ._prompt_parts import attachment_name, attachments_of, parts_of, whole_text_of
+from ._attachment_rejection_state import Attachment
+from ._prompt_attachment_hashes import attachment_name, attachments_of, parts_of, whole_text_of
 
 _Originals = dict[int, Attachment]
 """The conversation's attachment for each part of a prompt, by the `id()` of that part."""

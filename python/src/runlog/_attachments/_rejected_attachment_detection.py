@@ -27,10 +27,10 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from .._api_types import JsonObject
-from ._evidence import Attachment, Rejection
-from ._model_call_outcomes import ModelCall
+from ._attachment_rejection_state import Attachment, Rejection
+from ._model_error_classification import ModelCall
 from ._name_matching import NameMatcher
-from ._relevant_runs import EarlierRun
+from ._runs_with_rejection_evidence import EarlierRun
 
 _MAX_UNLIKELY_FAILURES = 3
 _SUCCESSES_BEFORE_LAST_TRY = 2

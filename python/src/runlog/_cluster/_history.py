@@ -7,8 +7,8 @@ thread lists runs from the newest to the oldest, and its parameter `before` is a
 from typing import Any, cast
 
 from .._api_types import JsonObject, ThreadPage
-from .._call_ids import find_call, without_suffix
 from .._errors import RunlogError
+from .._tool_call_ids import find_call, without_suffix
 from ._api_paths import run_path, thread_path
 from ._nodes import Nodes
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from .._api_types import EventEnvelope, JsonObject, StepRecordRow
 from .._cluster._nodes import Nodes
-from .._cluster._run_reads import read_input, read_events_without_records
+from .._cluster._run_reads import read_events_without_records, read_input
 from .._cluster._step_record_reads import StepRecords, read_step_records
 from .._events import WITHDRAWN
 from .._lease._held_run import HeldRun, lease_number_of

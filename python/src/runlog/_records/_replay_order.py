@@ -25,10 +25,10 @@ from .._errors import RunlogError
 from ._dropped_model_calls import RecordedModelCalls, is_model_call
 from ._event_loop_turns import after_reactions, after_turns, has_work, let_code_run
 from ._fatal_state import FatalState
-from ._retry_optional_results import OptionalResults
+from ._optional_result_order import OptionalResults
 from ._same_name_warning import EarlyCalls
 from ._scope_history import HistoryEntry, scope_of
-from ._steps_by_name import StepsByName
+from ._unordered_replay import StepsByName
 
 GRACE = 10.0
 """How many seconds longer than an earlier host the code may take to repeat a recorded call or cancel."""
@@ -50,7 +50,11 @@ class ReplayOrder(StepsByName):
     """
 
     def __init__(
-        self, entries: Sequence[HistoryEntry], replies: RecordedModelCalls, fatal: FatalState, on_reordered: Callable[[str], None]
+        self,
+        entries: Sequence[HistoryEntry],
+        replies: RecordedModelCalls,
+        fatal: FatalState,
+        on_reordered: Callable[[str], None],
     ) -> None:
         super().__init__(entries)
         self.replies = replies

@@ -24,7 +24,7 @@ from .._records._journal import Journal
 from .._records._replay_order import ReplayOrder
 from .._records._same_name_warning import REORDERED
 from .._records._scope_history import entries_of
-from .._records._steps_by_name import StepsByName
+from .._records._unordered_replay import StepsByName
 from .._runtime._determinism_warnings import check_name
 from .._step import Attempt, current_attempt
 from .._warnings import warn_once

@@ -24,9 +24,9 @@ from .._warnings import warn_once
 from ._annotation_inspection import classes_in, field_annotations
 from ._annotations import from_json
 from ._error_paths import with_location
-from ._shape_joining import join
 from ._signatures import signature_of
 from ._typed_json import Splitter
+from ._typed_json_decoding import join
 
 _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "

@@ -24,13 +24,14 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._records._failures import has_failed_a_step
 from .._runtime._agent_tasks import this_task
 from .._runtime._determinism_warnings import check_pause
 from .._steps._scope import Framework, current_framework, escape
+from .._tool_call_ids import logged_id
 from ._callback_handler_group import handlers_in
 from ._checkpointer import Saver
+from ._decision_consent import Decisions
 from ._drain import DrainHandler
 from ._enclosing_tool_calls import innermost_call, is_no_repeat_in_outer_agent, is_outside_no_repeat_tools
 from ._human_in_the_loop import edit_of
@@ -38,7 +39,6 @@ from ._live_events import LiveEvents
 from ._message_lookup import results_in
 from ._namespaces import graph_of, node_namespace
 from ._private_api import checkpointer_of
-from ._resume_values import Decisions
 from ._runtime_context import RuntimeContexts
 from ._tool_call import CallKeys, DurableCall, Execute, Result
 from ._tool_call_recovery import EarlierCalls

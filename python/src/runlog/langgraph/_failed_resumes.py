@@ -11,7 +11,7 @@ from collections.abc import Collection
 
 from .._cluster._run_reads import find_run, read_events
 from .._steps._execution import Execution
-from ._resume_values import Decisions, decisions_in
+from ._decision_consent import Decisions, decisions_in
 from ._state_lineage import Chain, StateLineage
 
 

@@ -16,7 +16,6 @@ from typing import Any
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id, provider_id
 from .._events import as_text, parse_object
 from .._prompt_sanitizing import (
     ATTACHMENT_PLACEHOLDER,
@@ -26,6 +25,7 @@ from .._prompt_sanitizing import (
     source_of,
     with_placeholders,
 )
+from .._tool_call_ids import logged_id, provider_id
 from ._message_lookup import call_ids_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
@@ -210,7 +210,9 @@ def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -
     have got `content`.
     """
     results = [
-        message for message in conversation if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id)
+        message
+        for message in conversation
+        if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id)
     ]
     newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
     return newest_has_result and any(result["content"] == content for result in results)

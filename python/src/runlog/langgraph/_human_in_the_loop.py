@@ -16,8 +16,8 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import parse_object
+from ._decision_consent import Decisions, are_equal, consent_in
 from ._message_lookup import field_of
-from ._resume_values import Decisions, are_equal, consent_in
 
 EDITS = "hitl_edited_tool_calls"
 """The channel with the `name` and `args` of each edited call, by its id."""

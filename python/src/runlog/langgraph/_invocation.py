@@ -17,31 +17,31 @@ from langgraph.types import Command, StreamMode
 from .._api_types import JsonObject
 from .._rejected_attachments import read_rejected
 from .._run import Run
-from ._broken_streams import StreamEndCheck
+from ._broken_stream_retry import StreamEndCheck
 from ._callback_handler_group import HandlerGroup
 from ._checkpoint_import import OldChat
 from ._checkpointer import Saver
+from ._decision_consent import Decisions
 from ._drain import DrainHandler
 from ._durable_tools import ToolCalls
 from ._graph_stream import GraphStream
 from ._live_events import LiveEvents
 from ._missing_tool_results import whole_conversation
+from ._model_call_records import UsageRecorder
 from ._namespaces import OUTERMOST, Graph, graphs_down_to, with_subgraphs
+from ._pending_resume_values import unused_decisions
 from ._private_api import allowed_classes, streaming_handler
 from ._rejected_attachments import RejectedAttachments
 from ._reopened_interrupts import ReopenedInterrupts
 from ._replies_outside_state import UnsavedReplies
-from ._resume_values import Decisions
 from ._runtime_context import RuntimeContexts
 from ._stale_decisions import check_decisions
 from ._state_store import StateStore
 from ._steering import SteeringMessages
 from ._subgraph_visibility import Subgraphs
-from ._token_usage import UsageRecorder
 from ._tool_call_recovery import EarlierCalls
 from ._turn_input import TurnInput, has_messages, state_at
 from ._untracked_middleware_state import LimitCounters
-from ._unused_decisions import unused_decisions
 
 _ALL_TASKS = ""  # as a task id, it tells the drain handler that all graph nodes have ended
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import WITHDRAWN, call_events, text_start, to_bytes, withdrawal_events
-from ._graph_input import is_same_call_id, is_from_subagent, parts_of, writing_run_of
+from ._graph_input import is_from_subagent, is_same_call_id, parts_of, writing_run_of
 from ._messages_to_ag_ui import Call, VisibleMessage
 
 _MAX_SNAPSHOT_BYTES = 8 << 20

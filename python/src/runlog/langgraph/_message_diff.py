@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 from langchain_core.messages import BaseMessage
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
+from .._tool_call_ids import logged_id
 from ._channel_messages import Key, keyed_messages
 from ._hidden_messages import HiddenMessages
 from ._human_in_the_loop import EDITS

@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from langchain_core.messages import AIMessage, ToolMessage
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, of_subagent, result_event
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
+from .._tool_call_ids import logged_id
 from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, MessageTracker, WrittenMessage

@@ -11,8 +11,8 @@ from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
 from .._api_types import JsonObject
-from .._call_ids import id_metadata, logged_id
 from .._events import as_text, call_events, to_text
+from .._tool_call_ids import id_metadata, logged_id
 
 
 class Call(NamedTuple):

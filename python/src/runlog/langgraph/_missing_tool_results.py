@@ -13,10 +13,10 @@ from typing import Any, cast
 from langchain_core.messages import ToolMessage
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, result_event
 from .._prompt_sanitizing import MISSING_RESULT
 from .._steps._execution import Execution
+from .._tool_call_ids import logged_id
 from ._checkpointer import Saver
 from ._graph_input import is_same_call_id, missing_results
 from ._namespaces import OUTERMOST

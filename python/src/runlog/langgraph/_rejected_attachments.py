@@ -14,9 +14,9 @@ from collections.abc import Iterable
 from functools import cached_property
 from typing import Any
 
-from .._attachments._evidence import Attachment
+from .._attachments._attachment_rejection_state import Attachment
 from .._attachments._placeholders import RejectedMessages
-from .._attachments._prompt_parts import attachment_name, is_attachment
+from .._attachments._prompt_attachment_hashes import attachment_name, is_attachment
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, with_placeholders
 from ._graph_input import human_message
 from ._message_lookup import field_of, messages_in

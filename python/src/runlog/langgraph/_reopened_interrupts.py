@@ -6,7 +6,7 @@ operation `take_back`). What tools have done since then cannot be undone. The st
 until the graph has their results. Here, a *failed* run is also one that was cancelled or lost.
 
 After a rollback, a tool that has called `interrupt()` runs again if the old decision was a clear denial, because it has
-then done nothing. `forbids_effect` in `_resume_values.py` says which decisions count as such.
+then done nothing. `forbids_effect` in `_decision_consent.py` says which decisions count as such.
 """
 
 from collections.abc import Iterator
@@ -17,13 +17,13 @@ from langchain_core.messages import ToolMessage
 
 from .._api_types import JsonObject
 from ._checkpointer import Saver
+from ._decision_consent import Decisions, are_equal
 from ._live_events import LiveEvents
+from ._message_saving_before_rollback import save_messages_since
 from ._record_format import Operation
-from ._resume_values import Decisions, are_equal
-from ._rolled_back_messages import save_messages_since
-from ._sibling_run_messages import publish_sibling_messages
+from ._republish_sibling_messages import publish_sibling_messages
 from ._started_tool_call import StartedCall
-from ._unfinished_tool_calls import StartedCalls
+from ._tool_calls_since_interrupt import StartedCalls
 
 
 class ReopenedInterrupts:

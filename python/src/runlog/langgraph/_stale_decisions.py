@@ -8,9 +8,9 @@ A decision is an approval, a denial, or *unclear*: its payload says neither yes 
 """
 
 from .._decisions import outdated_error, skipped_call_error
+from ._decision_consent import Decisions, consent_in
 from ._namespaces import Graph
 from ._reopened_interrupts import ReopenedInterrupts
-from ._resume_values import Decisions, consent_in
 from ._state_store import StateStore
 
 

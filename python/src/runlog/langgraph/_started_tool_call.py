@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 from .._api_types import JsonObject
 from .._records._scope_history import name_of, scope_of
 from .._records._steps_of_earlier_resumes import EarlierStep
+from ._decision_consent import Decisions, are_equal, consent_in, forbids_effect
 from ._interrupt_isolation import interrupt_id
 from ._record_format import StoredValue
-from ._resume_values import Decisions, are_equal, consent_in, forbids_effect
 
 
 class _DecisionChange(NamedTuple):

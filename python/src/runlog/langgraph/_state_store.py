@@ -17,15 +17,15 @@ from .._decisions import read_decisions
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from ._commit_batch import Commit, CounterUpdate, take_model_calls
+from ._decision_consent import Decisions, decisions_in
 from ._failed_resumes import FailedResumes
 from ._graph_state import GraphState
 from ._hidden_messages import HiddenMessages
 from ._human_in_the_loop import approval_for, review_in
 from ._message_corrections import Correction, correction_events
 from ._record_format import Operation, RecordFormat
-from ._resume_values import Decisions, decisions_in
-from ._state_history import StateHistory
 from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
+from ._state_rollback_history import StateHistory
 
 # For how many turns of the event loop the last writes of a superstep wait for its checkpoint, to share its append.
 # LangGraph does no I/O between the two, and needs fewer turns. It does not say when no checkpoint follows, so the wait

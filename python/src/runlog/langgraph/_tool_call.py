@@ -19,7 +19,7 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
+from .._tool_call_ids import logged_id
 from ._graph_state import GraphState
 from ._tool_state_writes import Writes, replay
 

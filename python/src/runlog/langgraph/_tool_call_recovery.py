@@ -10,13 +10,13 @@ log, and `call_key` identifies it in the graph's stored state. `repeat` is false
 
 from typing import Any
 
-from .._call_ids import logged_id
+from .._tool_call_ids import logged_id
 from ._checkpointer import Saver
+from ._decision_consent import forbids_effect
 from ._graph_input import has_result
 from ._live_events import LiveEvents
 from ._message_lookup import field_of, messages_in, results_in
 from ._messages_to_ag_ui import text_of
-from ._resume_values import forbids_effect
 from ._rolled_back_tool_results import overwrite, result_of
 from ._runtime_context import RuntimeContexts
 from ._started_tool_call import StartedCall

@@ -15,9 +15,9 @@ from langgraph.errors import GraphInterrupt
 from langgraph.types import Interrupt
 
 from ._checkpointer import Saver
+from ._decision_consent import Decisions
 from ._interrupt_isolation import interrupt_id, interrupt_of_call
 from ._private_api import isolate_call_counters
-from ._resume_values import Decisions
 from ._tool_call import DurableCall
 
 
@@ -48,7 +48,9 @@ class ToolInterrupts:
         # Each call numbers its subgraphs from a hash of its key, so that parallel calls never share a subgraph's state.
         first_subgraph = int(hashed_key[:12], 16)
         # `isolate_call_counters` replaces LangGraph's counters of interrupts and subgraphs in the config, for this call only.
-        next_interrupt = isolate_call_counters(call.request.runtime.config, resume_values, first_subgraph=first_subgraph)
+        next_interrupt = isolate_call_counters(
+            call.request.runtime.config, resume_values, first_subgraph=first_subgraph
+        )
         return Resumption(resume_values, next_interrupt)
 
     async def store(self, call: DurableCall, error: GraphInterrupt, resumption: Resumption) -> None:

@@ -23,7 +23,6 @@ from typing import NamedTuple
 from langgraph.errors import GraphBubbleUp, GraphInterrupt
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._events import INTERRUPTED
 from .._records._failures import error_fields, failed_result, mark_failed_step, timeout_fields, unstored_fields
 from .._runtime._around_hook import hooked_in_task
@@ -31,6 +30,7 @@ from .._runtime._determinism_warnings import check_pause
 from .._runtime._user_functions import run_detached
 from .._step import Attempt
 from .._steps._scope import escape
+from .._tool_call_ids import logged_id
 from ._checkpointer import Saver
 from ._drain import DrainHandler
 from ._enclosing_tool_calls import inside

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from .._api_types import JsonObject
 from .._events import to_text
-from ._anthropic_extras import extras_in, is_built_in_tool_call
 from ._anthropic_stream import add_delta, finished_block, generate_events, new_merged_block
+from ._anthropic_tools_and_sources import extras_in, is_built_in_tool_call
 from ._api_format import (
     ApiFormat,
     BrokenStream,
@@ -20,10 +20,10 @@ from ._api_format import (
     ToolResult,
     UserMessage,
 )
+from ._built_in_tools_and_sources import ReplyExtra
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._provider_json import id_in, objects_in, overlay, sum_of, texts_of, without_none
-from ._reply_extras import ReplyExtra
-from ._signed_thinking import digest_of, setup_digest_of
+from ._stale_thinking import digest_of, setup_digest_of
 from ._stream_compaction import DeltaPatterns
 
 

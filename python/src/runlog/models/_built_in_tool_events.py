@@ -14,10 +14,10 @@ from .._errors import RunlogError
 from .._events import as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
-from ._calls_of_earlier_runs import EarlierCalls
+from ._built_in_tools_and_sources import ReplyExtra
+from ._earlier_tool_calls import EarlierCalls
 from ._live_events import LiveEvents
 from ._provider_json import objects_in
-from ._reply_extras import ReplyExtra
 from ._reply_record import StoredReply, calls_in, extras_of
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates

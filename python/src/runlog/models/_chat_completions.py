@@ -9,13 +9,13 @@ from typing import Any
 
 from .._api_types import JsonObject
 from ._api_format import ApiFormat, ConversationEntry, ModelMessage, ToolCall, ToolResult, UserMessage
-from ._chat_completions_deltas import MergedChoice
-from ._chat_completions_extras import extras_in
+from ._built_in_tools_and_sources import ReplyExtra
+from ._chat_completions_delta_merging import MergedChoice
 from ._chat_completions_stream_generation import generate_chunks
 from ._chat_completions_tool_calls import has_cut_off_arguments, sent_call_of, tool_call_of
+from ._chat_completions_tools_and_sources import extras_in
 from ._openai_usage import openai_usage
 from ._provider_json import id_in, objects_in, overlay, text_of, texts_of, without
-from ._reply_extras import ReplyExtra
 from ._stream_compaction import DeltaPatterns
 
 

@@ -13,7 +13,7 @@ from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
 from .._steps._scope import escape
-from ._calls_of_earlier_runs import EarlierCalls
+from ._earlier_tool_calls import EarlierCalls
 from ._tool_call_interrupts import has_begun_in_any_scope
 
 _OFFSET_STEP = "history:results"

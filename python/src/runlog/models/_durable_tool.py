@@ -21,7 +21,7 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
-from ._calls_of_earlier_runs import EarlierCalls
+from ._earlier_tool_calls import EarlierCalls
 from ._expected_tool_calls import durable_tool_names
 from ._provider_json import without
 from ._tool_invocation import CALL_ID, ToolInvocation

@@ -8,7 +8,7 @@ call. If no call matches for certain, the tool runs as a standalone step, which 
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from .._warnings import warn_once
-from ._calls_of_earlier_runs import EarlierCall, EarlierCalls
+from ._earlier_tool_calls import EarlierCall, EarlierCalls
 from ._scope_state import ScopeStates
 from ._tool_argument_similarity import leaves_of
 from ._tool_invocation import ID_ADVICE, ToolInvocation, ToolStep, are_interchangeable, not_approved_error

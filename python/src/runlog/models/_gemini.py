@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from .._api_types import JsonObject
 from .._events import to_text
 from ._api_format import ApiFormat, ConversationEntry, ModelMessage, SentCall, ToolCall, ToolResult, UserMessage
-from ._gemini_extras import extras_in, is_built_in_tool_call
+from ._built_in_tools_and_sources import ReplyExtra
 from ._gemini_stream import generate_chunks, merge_candidate, parts_of
+from ._gemini_tools_and_sources import extras_in, is_built_in_tool_call
 from ._provider_json import id_in, objects_in, overlay, sum_of, texts_of, without
-from ._reply_extras import ReplyExtra
 from ._stream_compaction import DeltaPatterns
 
 

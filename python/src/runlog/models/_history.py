@@ -9,13 +9,13 @@ import hashlib
 from typing import Any, Literal, get_args
 
 from .._api_types import JsonObject
-from .._attachments._prompt_parts import files_in
+from .._attachments._prompt_attachment_hashes import files_in
 from .._cluster._prompt import read_prompt
 from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
 from ._denied_tool_calls import store_denials
-from ._signed_thinking import EarlierThinking, is_as_signed, without_thinking
+from ._stale_thinking import EarlierThinking, is_as_signed, without_thinking
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 

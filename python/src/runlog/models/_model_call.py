@@ -34,7 +34,7 @@ from ._reply_rebuilding import response_of
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates
-from ._signed_thinking import EarlierThinking, setup_digest_of
+from ._stale_thinking import EarlierThinking, setup_digest_of
 from ._tool_result_pairing import ResultPairing, position_of
 from ._tool_results_in_requests import SentResult, results_in
 

@@ -10,11 +10,11 @@ from typing import Any
 from .._api_types import JsonObject
 from .._events import as_text, to_text
 from ._api_format import ApiFormat, ConversationEntry, ModelMessage, SentCall, ToolCall, ToolResult, UserMessage
-from ._openai_responses_extras import extras_in, is_built_in_tool_call
+from ._built_in_tools_and_sources import ReplyExtra
 from ._openai_responses_stream_generation import ARGUMENT_FIELD_BY_ITEM_TYPE, generate_events
+from ._openai_responses_tools_and_sources import extras_in, is_built_in_tool_call
 from ._openai_usage import openai_usage
 from ._provider_json import id_in, objects_in, text_of, texts_of
-from ._reply_extras import ReplyExtra
 from ._stream_compaction import DeltaPatterns
 
 _COMPLETED_EVENT = "response.completed"

@@ -11,7 +11,7 @@ from .._step import Attempt
 from .._steps._execution import Execution
 from ._background_responses import BackgroundResponses
 from ._built_in_tool_events import ExtraEvents
-from ._calls_of_earlier_runs import EarlierCalls
+from ._earlier_tool_calls import EarlierCalls
 from ._live_events import LiveEvents
 from ._reply_reading import ResponseReader
 from ._reply_record import StoredReply, calls_in

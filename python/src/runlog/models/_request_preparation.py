@@ -15,7 +15,7 @@ from .._runtime._thread_origins import context_of_caller
 from ._background_responses import BackgroundResponses, is_unfinished
 from ._httpx_client_cache import package_of
 from ._request_recognition import ModelRequest, is_unsupported_bedrock_call, model_request, poll_request, polled_id
-from ._signed_thinking import EarlierThinking
+from ._stale_thinking import EarlierThinking
 
 _HEADERS_ABOUT_BODY = ("content-length", "content-encoding", "transfer-encoding")
 

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._approval_payload import denies, has_approved_value
-from .._call_ids import logged_id, without_suffix
 from .._decisions import Decision, read_decisions
 from .._steps._execution import Execution
 from .._steps._scope import escape
+from .._tool_call_ids import logged_id, without_suffix
 
 UNDECIDED_STATES = ("pending", "expired", "closed")
 """The states in which this run has no decision."""

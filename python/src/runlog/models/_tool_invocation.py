@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from .._errors import RunlogError
 from .._steps._scope import escape
 from .._values._typed_json import to_json
-from ._calls_of_earlier_runs import EarlierCall
+from ._earlier_tool_calls import EarlierCall
 from ._expected_tool_calls import ExpectedCall
 from ._request_recognition import digest
 from ._tool_argument_similarity import Distance, distance, fingerprint_of, leaves_of

@@ -8,8 +8,8 @@ of the conversation, like one inside a tool.
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from .._call_ids import logged_id, without_suffix
-from ._calls_of_earlier_runs import EarlierCall
+from .._tool_call_ids import logged_id, without_suffix
+from ._earlier_tool_calls import EarlierCall
 from ._tool_results_in_requests import SentResult
 
 

@@ -9,7 +9,7 @@ import json
 
 from .._steps._execution import Execution
 from ._api_format import ApiFormat
-from ._calls_of_earlier_runs import EarlierCalls
+from ._earlier_tool_calls import EarlierCalls
 from ._reply_record import StoredReply, stored_calls_in
 from ._request_recognition import api_format_named, digest
 from ._step_names import earlier_replies

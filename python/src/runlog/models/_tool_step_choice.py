@@ -7,10 +7,10 @@ arguments, and not the id of the call. So the invocation is compared with the op
 those of earlier runs. If none matches, the tool runs as a standalone step, which gives no tool call a result.
 """
 
-from .._call_ids import logged_id, without_suffix
 from .._steps._execution import Execution
-from ._calls_of_earlier_runs import EarlierCall, EarlierCalls
+from .._tool_call_ids import logged_id, without_suffix
 from ._earlier_tool_call_matching import EarlierCallMatcher
+from ._earlier_tool_calls import EarlierCall, EarlierCalls
 from ._scope_state import ScopeStates
 from ._tool_call_matching import ToolCallMatcher
 from ._tool_invocation import ToolInvocation, ToolStep, not_approved_error

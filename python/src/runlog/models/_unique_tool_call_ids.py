@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id, without_suffix
-from ._calls_of_earlier_runs import EarlierCall
+from .._tool_call_ids import logged_id, without_suffix
+from ._earlier_tool_calls import EarlierCall
 from ._provider_json import objects_in
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest

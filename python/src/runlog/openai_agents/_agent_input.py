@@ -9,19 +9,19 @@ from typing import Any
 from agents import Agent, RunConfig, RunState
 
 from .._api_types import JsonObject
-from .._attachments._prompt_parts import attachments_of
-from .._call_ids import find_call
+from .._attachments._prompt_attachment_hashes import attachments_of
 from .._cluster._history import read_branch
 from .._events import has_summary
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, without_untrusted
 from .._run import Run
+from .._tool_call_ids import find_call
 from ._agent_discovery import team_of
 from ._messages_to_input import input_items
-from ._model_stream import name_of_model
 from ._private_api import current_agent
 from ._rejected_attachments import rejected_in
 from ._reply_layout import own_metadata
 from ._stored_reply_items import stored_items
+from ._stream_reply_collection import name_of_model
 
 
 class AgentInput:

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 from agents import RunState, ToolApprovalItem
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._decisions import Decision
+from .._tool_call_ids import logged_id
 from ._reply_layout import METADATA
 from ._run_state_codec import paused_tools
 

@@ -7,11 +7,11 @@ can differ from that state, and may have sent edited arguments, which the SDK ca
 from agents import ToolApprovalItem
 
 from .._api_types import JsonObject
-from .._call_ids import find_call, without_suffix
 from .._decisions import Decision, outdated_error, reviewed_call, skipped_call_error
 from .._errors import RunlogError
 from .._events import object_in, parse_object
 from .._steps._execution import Execution
+from .._tool_call_ids import find_call, without_suffix
 
 
 class _EditNotSupported(RunlogError, ValueError):

@@ -13,11 +13,11 @@ from typing import Any
 from agents import MessageOutputItem, RunResult
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._events import as_text, result_event
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
+from .._tool_call_ids import logged_id
 from ._input_guardrail_gate import InputGuardrailGate
 from ._reply_codec import reply_value
 from ._reply_recorder import ReplyRecorder

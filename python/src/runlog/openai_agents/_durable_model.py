@@ -16,10 +16,10 @@ from ._delayed_events import DelayedEvents
 from ._invoke_state import Invocation
 from ._model_proxy import ModelProxy
 from ._model_step import ModelArguments, ModelStep
-from ._model_stream import ModelStream
 from ._reply_codec import response_of
 from ._reply_layout import order_of_results
 from ._reply_recorder import ReplyRecorder
+from ._stream_reply_collection import ModelStream
 from ._unique_call_ids import ensure_call_ids, open_ids_of_earlier_runs
 
 

@@ -13,13 +13,13 @@ from typing import Any, TypeVar
 from agents import Agent, RunConfig
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._context._change_tracker import change_tracker_of
 from .._errors import StepFailed
 from .._runtime._threads import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
+from .._tool_call_ids import logged_id
 from ._delayed_events import DelayedEvents
 
 F = TypeVar("F", bound=Callable[..., Any])

@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from .._api_types import JsonObject
-from .._call_ids import provider_id
 from .._prompt_sanitizing import MISSING_RESULT, readable_messages, source_of
+from .._tool_call_ids import provider_id
 from ._private_api import FAKE_RESPONSES_ID
 from ._reply_codec import as_input
 from ._reply_from_layout import items_of

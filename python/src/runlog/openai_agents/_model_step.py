@@ -18,8 +18,8 @@ from .._runtime._threads import in_loop
 from .._step import Step
 from .._steps._function_step import StepOptions, perform
 from ._invoke_state import Invocation, for_the_sdk
-from ._model_stream import ModelStream, name_of_model, usage_of_model
 from ._reply_codec import response_of
+from ._stream_reply_collection import ModelStream, name_of_model, usage_of_model
 
 CallModel = Callable[[ModelStream], Coroutine[Any, Any, JsonObject]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""

@@ -25,10 +25,10 @@ from ._durable_agents import DurableCopies, config_of, original_of
 from ._invoke_state import Invocation, current_caller
 from ._model_proxy import ModelProxy
 from ._model_step import CallModel, ModelArguments, ModelStep
-from ._model_stream import ModelStream
 from ._nested_agent_session import DurableSession
 from ._private_api import AgentRunner, first_agent, sdk_runs, set_first_agent, set_last_agent
 from ._reply_codec import last_events, response_of
+from ._stream_reply_collection import ModelStream
 from ._unsupported_features import check_inner_run
 
 _PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is escaped

@@ -9,9 +9,9 @@ from collections.abc import Collection
 from typing import Any
 
 from .._api_types import JsonObject
-from .._attachments._evidence import Attachment
+from .._attachments._attachment_rejection_state import Attachment
 from .._attachments._placeholders import RejectedMessages
-from .._attachments._prompt_parts import attachment_name, attachments_of
+from .._attachments._prompt_attachment_hashes import attachment_name, attachments_of
 from .._rejected_attachments import read_rejected
 from .._run import Run
 

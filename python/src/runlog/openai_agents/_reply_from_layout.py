@@ -7,7 +7,7 @@ of a message has `"text": 5`, and so gets the next five characters of the transc
 from collections.abc import Mapping
 
 from .._api_types import JsonObject
-from .._call_ids import provider_id
+from .._tool_call_ids import provider_id
 from ._reply_layout import TEXT_FIELDS, layout_in, own_metadata
 
 

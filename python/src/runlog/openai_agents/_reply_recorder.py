@@ -8,10 +8,10 @@ which a later run rebuilds the exact items for its prompt.
 from typing import Any
 
 from .._api_types import JsonObject
-from .._call_ids import id_metadata, logged_id
 from .._lease._live_message import LiveMessage
 from .._step import Attempt
 from .._steps._execution import Execution
+from .._tool_call_ids import id_metadata, logged_id
 from ._reply_layout import IN_TRANSCRIPT, METADATA, layout_of
 
 _TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")

@@ -10,8 +10,8 @@ from collections import Counter
 from typing import Any
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id, open_call_ids, without_suffix
 from .._steps._execution import Execution
+from .._tool_call_ids import logged_id, open_call_ids, without_suffix
 from ._private_api import FAKE_RESPONSES_ID
 
 _KEY_CHARS_IN_ID = 24  # how much of the step's idempotency key goes into a generated tool call id

@@ -4,8 +4,8 @@
 //
 // `steps` is the step machinery of the current run, and `steps.past` has the records of its earlier hosts. A scope is
 // the agent, or the function of one step. A full step name is the scope's prefix, a name, and a number such as `#1`.
-import { asSent, shortIdOf } from "../conversation/call-ids.js";
-import { denies } from "../conversation/interrupt-options.js";
+import { asSent, shortIdOf } from "../conversation/tool-call-ids.js";
+import { denies } from "../conversation/interrupts-and-decisions.js";
 import { fallback } from "../errors.js";
 import { resultEvent } from "../events.js";
 import { tryParseJson } from "../json.js";
@@ -150,7 +150,7 @@ export async function undecidedInterruptAbout(steps, id) {
 
 /**
  * Returns the call, the state and this run's payload for each interrupt of the branch.
- * @param {import("../conversation/interrupt-options.js").InterruptEntry[]} interrupts
+ * @param {import("../conversation/interrupts-and-decisions.js").InterruptEntry[]} interrupts
  * @param {Json[]} decisions of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
  */

@@ -1,13 +1,13 @@
 // After a takeover, an agent that returns events sends them all again, and alignment.js compares this replay with the
 // log. How exactly an event must match depends on its kind. This file classifies the events of both sides.
 //
-// A *text* is the content of one message or the arguments of one tool call, and arrives in deltas. An event is a *bound*
-// of a text if no delta of that text may move past it, such as the END of its message.
+// A *text* is the content of one message or the arguments of one tool call, and arrives in deltas. An event is a
+// *bound* of a text if no delta of that text may move past it, such as the END of its message.
 //
 // A *chunk* is one of AG-UI's *_CHUNK events, which have no START and END. The chunks of one text are a *stream*: the
-// first one opens it, and most other events close it (see chunk-streams.js).
-import { closesAll } from "./chunk-streams.js";
-/** @import { ChunkStreams } from "./chunk-streams.js" */
+// first one opens it, and most other events close it (see chunk-event-tracking.js).
+import { closesAll } from "./chunk-event-tracking.js";
+/** @import { ChunkStreams } from "./chunk-event-tracking.js" */
 
 const noticeTypes = new Set(["CUSTOM", "RAW"]);
 

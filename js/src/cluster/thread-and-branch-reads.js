@@ -2,7 +2,7 @@
 // has their messages and interrupts. All ids are those of the cluster.
 //
 // If a model reuses the id of a tool call, a transcript adds a suffix to it. `asSent` removes that suffix.
-import { asSent } from "../conversation/call-ids.js";
+import { asSent } from "../conversation/tool-call-ids.js";
 import { hasCode } from "../errors.js";
 import { conversationCacheOf } from "./conversation-cache.js";
 import { isTransient } from "./request-failures.js";

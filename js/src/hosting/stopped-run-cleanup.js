@@ -5,7 +5,7 @@
 // - The cluster has ended or deleted the run: the host only reads how.
 // - Any other reason: the host gives the run up, so that another host can continue it.
 import { readRun } from "../cluster/api-paths.js";
-import { CallInDoubt } from "../cluster/rejections.js";
+import { CallInDoubt } from "../cluster/proxy-rejected-writes.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { pause } from "../platform/timers.js";

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from .._api_types import JsonObject
 from .._events import dicts_in
+from ._built_in_tools_and_sources import ReplyExtra, cited_source, file_at, inline_file, unknown_part
 from ._provider_json import first_object_in, objects_in, without_none
-from ._reply_extras import ReplyExtra, cited_source, file_at, inline_file, unknown_part
 
 
 def extras_in(response: JsonObject) -> Iterator[ReplyExtra]:

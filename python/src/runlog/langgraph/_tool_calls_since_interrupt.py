@@ -14,14 +14,14 @@ from typing import Any, cast
 from urllib.parse import unquote
 
 from .._api_types import JsonObject
-from .._call_ids import logged_id
 from .._records._scope_history import name_of
+from .._tool_call_ids import logged_id
+from ._decision_consent import Decisions
 from ._message_lookup import call_ids_in, field_of, messages_in
 from ._private_api import ERROR
 from ._record_format import StoredValue
-from ._resume_values import Decisions
 from ._started_tool_call import StartedCall
-from ._state_history import Change
+from ._state_rollback_history import Change
 
 # The fields of a step record that are left out of `StartedCall.records`. They concern the graph's state or the run that
 # has stored the record, and not the attempt itself.

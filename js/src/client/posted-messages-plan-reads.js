@@ -11,7 +11,7 @@
 //   the agent has left to it.
 import { findBranch } from "../cluster/branch-search.js";
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
-import { readBranch } from "../cluster/history.js";
+import { readBranch } from "../cluster/thread-and-branch-reads.js";
 import { readRun, runPath } from "../cluster/api-paths.js";
 import { hasMessage } from "../conversation/turns.js";
 import { planOf } from "../conversation/posted-messages-plan.js";

@@ -4,8 +4,8 @@
 //   - cited sources
 //   - generated files, such as images and audio
 //
-// Each API reports these in its own fields, and has its own reader, such as gemini-extras.js. This file defines the
-// common form that the readers return. Content of an unknown type becomes a placeholder.
+// Each API reports these in its own fields, and has its own reader, such as gemini-tools-and-sources.js. This file
+// defines the common form that the readers return. Content of an unknown type becomes a placeholder.
 /** @import { Json } from "../types.js" */
 
 /**

@@ -6,16 +6,16 @@
 //
 // A *branch* is the chain of runs that leads to a run. A host needs these reads to continue, so they are retried
 // without a time limit (`patienceMs: Infinity`).
-import { decisionsIn } from "../conversation/interrupt-options.js";
+import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { hasSummary } from "../events.js";
 import { checkBranch, resolutionOf, withInterruptCalls } from "./interrupt-call-lookup.js";
 import { conversationCacheOf } from "./conversation-cache.js";
 import { deepCopy } from "./json-copy.js";
 import { withCutOff } from "./deprecated-cut-off.js";
 import { runPath } from "./api-paths.js";
-import { readThread, branchPath, readBranch, interruptsOf, interruptsOfPage } from "./history.js";
+import { readThread, branchPath, readBranch, interruptsOf, interruptsOfPage } from "./thread-and-branch-reads.js";
 /** @import { History, HeldRun, Json, Nodes } from "../types.js" */
-/** @import { Branch } from "./history.js" */
+/** @import { Branch } from "./thread-and-branch-reads.js" */
 
 /**
  * @typedef {{ runId: string, messageId: string }} StoredSummary says where a summary is. It is the result of the step

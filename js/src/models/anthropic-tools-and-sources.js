@@ -1,9 +1,9 @@
 // Reads the extras of a reply of Anthropic: the calls and results of tools that the provider defines ("built-in"), and
-// cited sources (see reply-extras.js). Such a reply is a list of content blocks.
+// cited sources (see built-in-tools-and-sources.js). Such a reply is a list of content blocks.
 import { objectsIn } from "./provider-json.js";
-import { placeholderExtra, sourceExtra } from "./reply-extras.js";
+import { placeholderExtra, sourceExtra } from "./built-in-tools-and-sources.js";
 /** @import { Json } from "../types.js" */
-/** @import { Extra } from "./reply-extras.js" */
+/** @import { Extra } from "./built-in-tools-and-sources.js" */
 
 /** The types of the blocks that are not extras themselves. A text can still have citations. */
 const ordinaryBlockTypes = new Set(["text", "thinking", "redacted_thinking", "tool_use"]);

@@ -1,9 +1,9 @@
 // Reads the extras of a reply of OpenAI's Responses API: the calls of tools that the provider defines ("built-in"),
-// generated images, and cited sources (see reply-extras.js). Such a reply is a list of items.
+// generated images, and cited sources (see built-in-tools-and-sources.js). Such a reply is a list of items.
 import { objectsIn, pickFields } from "./provider-json.js";
-import { base64FileExtra, placeholderExtra, sourceExtra } from "./reply-extras.js";
+import { base64FileExtra, placeholderExtra, sourceExtra } from "./built-in-tools-and-sources.js";
 /** @import { Json } from "../types.js" */
-/** @import { Extra } from "./reply-extras.js" */
+/** @import { Extra } from "./built-in-tools-and-sources.js" */
 
 /** The fields of an item with the outcome of a tool call. */
 const outcomeFields = new Set(["status", "output", "outputs", "result", "results", "error"]);

@@ -1,10 +1,10 @@
 // Reads the extras of a reply of Chat Completions: the tools that the provider has run itself, generated files, and
-// cited sources (see reply-extras.js). Each provider that extends this API has its own fields for them.
+// cited sources (see built-in-tools-and-sources.js). Each provider that extends this API has its own fields for them.
 import { isObject } from "../json.js";
 import { objectsIn } from "./provider-json.js";
-import { base64FileExtra, fileExtra, placeholderExtra, sourceExtra } from "./reply-extras.js";
+import { base64FileExtra, fileExtra, placeholderExtra, sourceExtra } from "./built-in-tools-and-sources.js";
 /** @import { Json } from "../types.js" */
-/** @import { Extra } from "./reply-extras.js" */
+/** @import { Extra } from "./built-in-tools-and-sources.js" */
 
 /**
  * @param {Json} body

@@ -4,7 +4,7 @@
 import { RunlogError } from "../errors.js";
 import { isObject } from "../json.js";
 import { optionError } from "../options/value-checks.js";
-import { openCallIds } from "./call-ids.js";
+import { openCallIds } from "./tool-call-ids.js";
 
 /**
  * @typedef {import("../../index.js").History["interrupts"][number]} InterruptEntry an interrupt with its run, status

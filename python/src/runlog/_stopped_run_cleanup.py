@@ -21,7 +21,7 @@ from ._cluster._api_paths import run_path
 from ._cluster._levels import LEVEL_11_JOBS
 from ._errors import RUN_TIMEOUT, RunlogError
 from ._events import CANCELLED, result_event, step_record
-from ._hosted_run import HostedRun
+from ._hosted_run_state import HostedRun
 from ._run_end_delay import delay_end, delay_end_after_cancel
 from ._run_ending import store_failure
 from ._steps._execution import Execution

@@ -54,8 +54,9 @@ export function callOf(record) {
   // The AI SDK has failed to download a file. That record lists the attachments of the previous call, so ignore the
   // list.
   const isDownload = name === "AI_DownloadError";
-  // `markOf` in attachment-names.js has listed the prompt's attachments in a few fields, the "mark". They are in the
-  // step's value, or else in the record itself. With TanStack AI, the value is a list, and its first item has them.
+  // `markOf` in prompt-attachment-hashes.js has listed the prompt's attachments in a few fields, the "mark". They are
+  // in the step's value, or else in the record itself. With TanStack AI, the value is a list, and its first item has
+  // them.
   const mark = isDownload ? {} : [record.value ?? record].flat()[0];
   const names = Array.isArray(mark?.attachments) ? mark.attachments : undefined;
   return {

@@ -5,7 +5,7 @@ Besides text, reasoning and calls of the program's tools, a reply can have:
 - cited sources
 - generated files, such as images and audio
 
-Each API reports these in its own fields, and has its own reader, such as `_gemini_extras.py`.
+Each API reports these in its own fields, and has its own reader, such as `_gemini_tools_and_sources.py`.
 """
 
 import re

@@ -5,7 +5,7 @@
 // know to which text each chunk belongs, and where that text ends. This file tracks the open streams, and writes the
 // findings into the `ParsedEvent` that wraps each event. A text's `key` is "m" (message), "r" (reasoning) or "t" (tool
 // call), followed by its id. Its `bounds` are the keys of the texts that begin or end at its event.
-/** @import { ParsedEvent } from "./parsed-event.js" */
+/** @import { ParsedEvent } from "./replay-event-classification.js" */
 
 /** The types that leave the chunk stream of their agent open. */
 const closesNothing = new Set([

@@ -1,5 +1,5 @@
-// The public methods that start steps, as both `run` and the `step` argument of a step's function have them. Each checks
-// its arguments, and passes the call on to a scope: the agent, or the function of a step.
+// The public methods that start steps, as both `run` and the `step` argument of a step's function have them. Each
+// checks its arguments, and passes the call on to a scope: the agent, or the function of a step.
 //
 // The helpers whose names end with `Of` do the checks. Each throws for an invalid argument, and otherwise returns what
 // the scope needs, such as the function to run (`workOf`) or the thing to wait for (`sleepOf`).

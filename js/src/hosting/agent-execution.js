@@ -2,11 +2,11 @@
 // - It uses steps, which write their own events. When it returns or throws, run-ending.js ends the run.
 // - It returns a source of events, which source-recording.js appends.
 //
-// If the work stops first, for example after a cancel or a lost lease, run-release.js leaves the run.
+// If the work stops first, for example after a cancel or a lost lease, stopped-run-cleanup.js leaves the run.
 import { isResult, isSource, iterate } from "../event-sources/source-iteration.js";
 import { unlessAborted } from "../platform/timers.js";
 import { endRunWithSteps } from "./run-ending.js";
-import { leaveRun } from "./run-release.js";
+import { leaveRun } from "./stopped-run-cleanup.js";
 import { recordSource } from "./source-recording.js";
 /** @import { HeldRun, Nodes, Outcome, Steps } from "../types.js" */
 

@@ -1,11 +1,11 @@
 // Reads the extras of a reply of Gemini: the calls and results of tools that the provider defines ("built-in"),
-// generated files, and cited sources (see reply-extras.js). Such a reply is a list of parts, with the sources beside
-// it.
+// generated files, and cited sources (see built-in-tools-and-sources.js). Such a reply is a list of parts, with the
+// sources beside it.
 import { isObject } from "../json.js";
 import { objectsIn, pickFields } from "./provider-json.js";
-import { base64FileExtra, fileExtra, placeholderExtra, sourceExtra } from "./reply-extras.js";
+import { base64FileExtra, fileExtra, placeholderExtra, sourceExtra } from "./built-in-tools-and-sources.js";
 /** @import { Json } from "../types.js" */
-/** @import { Extra } from "./reply-extras.js" */
+/** @import { Extra } from "./built-in-tools-and-sources.js" */
 
 /**
  * @param {Json} body

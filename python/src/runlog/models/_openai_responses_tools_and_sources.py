@@ -6,8 +6,8 @@ Such a reply is a list of items. A built-in tool is one that the provider define
 from collections.abc import Iterator
 
 from .._api_types import JsonObject
+from ._built_in_tools_and_sources import ReplyExtra, cited_source, inline_file, unknown_part
 from ._provider_json import objects_in, without, without_none
-from ._reply_extras import ReplyExtra, cited_source, inline_file, unknown_part
 
 # All fields of a built-in tool call are its arguments, except for these two groups.
 _OUTCOME_FIELDS = ("status", "output", "outputs", "result", "results", "error")

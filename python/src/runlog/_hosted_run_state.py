@@ -1,6 +1,6 @@
 """The state that a host has for one run, from the lease to the end.
 
-The phases of that work share it: `_run_startup.py`, then the agent, and then `_run_ending.py` or `_run_release.py`.
+The phases of that work share it: `_run_startup.py`, then the agent, and then `_run_ending.py` or `_stopped_run_cleanup.py`.
 """
 
 from dataclasses import dataclass, field

@@ -6,9 +6,9 @@ run, can have used some of the decisions already. The `StateStore` has the graph
 
 from .._approval_payload import denies
 from .._cluster._run_reads import find_run
+from ._decision_consent import Decisions
 from ._human_in_the_loop import rejection_for
 from ._namespaces import Graph
-from ._resume_values import Decisions
 from ._state_store import StateStore
 
 

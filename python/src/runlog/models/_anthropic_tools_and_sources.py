@@ -6,8 +6,8 @@ Such a reply is a list of content blocks. A built-in tool is one that the provid
 from collections.abc import Iterator
 
 from .._api_types import JsonObject
+from ._built_in_tools_and_sources import ReplyExtra, cited_source, unknown_part
 from ._provider_json import first_object_in, objects_in, without_none
-from ._reply_extras import ReplyExtra, cited_source, unknown_part
 
 
 def extras_in(blocks: list[JsonObject]) -> Iterator[ReplyExtra]:
