@@ -2,7 +2,7 @@ package host
 
 import "context"
 
-// This file has the two locks of a session that cannot be a [sync.Mutex].
+// This file has the two kinds of locks of a session that cannot be a [sync.Mutex].
 
 // channelMutex is a mutex whose holder sends requests to the cluster. It is a channel, because a goroutine that waits for a
 // [sync.Mutex] stops the virtual time of a test, and the request may need that time.

@@ -12,7 +12,7 @@ import { tryParseJson } from "../json.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { workingAgents } from "../runtime/running-agent-registry.js";
 import { StepFailed } from "../steps/errors.js";
-import { escaped } from "../steps/scope.js";
+import { escaped } from "../steps/step-names.js";
 import { objectsIn } from "./provider-json.js";
 /** @import { Json, Position, Scope, Steps } from "../types.js" */
 

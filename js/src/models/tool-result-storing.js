@@ -4,7 +4,7 @@
 // A call is *paired* once a request has brought its result, and later requests are then not matched with it. It has
 // `earlier` if an earlier run has made it. It is *silent* if its reply stays out of the conversation.
 import { resultEvent } from "../events.js";
-import { escaped } from "../steps/scope.js";
+import { escaped } from "../steps/step-names.js";
 import { warnOnce } from "../warnings.js";
 import { conversationOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
 import { durableToolNames } from "./expected-tool-calls.js";

@@ -35,7 +35,8 @@ export const eventsPath = (runId, from, tail) =>
  */
 export function parseRow(item) {
   const row = Array.isArray(item) ? item : [item.offset, item.epoch, item.time, item.event.event];
-  const [offset, epoch, time, record, sinceStartMs] = row;
+  // Each replay parses all rows. An array pattern would use an iterator, which is slower.
+  const { 0: offset, 1: epoch, 2: time, 3: record, 4: sinceStartMs } = row;
   const joined = row.length > 4;
   return { offset, stored: { record: record ?? {}, epoch, time: joined ? time - sinceStartMs : time, joined } };
 }

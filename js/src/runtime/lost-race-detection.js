@@ -132,7 +132,6 @@ export class InboxConsumers {
 
   close() {
     this.#guess?.stopTimer();
-    return this;
   }
 
   #reportChange() {

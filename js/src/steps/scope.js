@@ -14,8 +14,6 @@ import { WorkCounter } from "./work-counter.js";
 /** @import { ChangeTracker, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
-export { escaped };
-
 /** The property of an agent's context that has its steps. */
 export const stepsSymbol = Symbol.for("@runlog/client/1/steps");
 /** The property of an agent's context, and of a step, that identifies its scope. See `Mark` in async-context.js. */

@@ -7,7 +7,7 @@
 import { ChangeTracker } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepInterrupted } from "../steps/errors.js";
-import { escaped } from "../steps/scope.js";
+import { escaped } from "../steps/step-names.js";
 import { withResultsInTheirTurns } from "./older-turn-interrupts.js";
 import { ToolInvocation, inputRequestOf, outputOf, validateOutput } from "./tool-invocation.js";
 /** @import { Attempt, Json } from "../types.js" */

@@ -13,7 +13,7 @@ import runlog
 from stage import Stage, resume_input, until, user_input
 
 
-async def run_failure_record(step: Awaitable[Any]) -> str:
+async def failure_of(step: Awaitable[Any]) -> str:
     with pytest.raises(runlog.StepFailed) as raised:
         await step
     return str(raised.value)
@@ -81,8 +81,8 @@ async def test_a_failure_is_the_record(stage: Stage) -> None:
         raise KeyError("no such city")
 
     async def agent(run: runlog.Run) -> list[str]:
-        texts = [await run_failure_record(run.step("model", fails)), await run_failure_record(run.tool("c", fails))]
-        assert "has a result" in await run_failure_record(run.tool("c", lambda _: ledger.note("again")))
+        texts = [await failure_of(run.step("model", fails)), await failure_of(run.tool("c", fails))]
+        assert "has a result" in await failure_of(run.tool("c", lambda _: ledger.note("again")))
         return [*texts, await run.step("model", lambda _: "second try")]
 
     outcome = await stage.twice(agent)
@@ -111,7 +111,7 @@ async def test_a_step_that_cannot_be_stored_fails(stage: Stage, fn: Callable[[ru
         step.text("half")
         return fn(step)
 
-    assert text in (await stage.twice(lambda run: run_failure_record(run.step("bad", says_first)))).result
+    assert text in (await stage.twice(lambda run: failure_of(run.step("bad", says_first)))).result
     assert await stage.roles() == ["user"]
 
 

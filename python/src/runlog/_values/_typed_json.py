@@ -1,5 +1,6 @@
-"""Splits a value into plain JSON and a "shape", which has the types that JSON loses. `_typed_json_decoding.py` reverses it.
+"""Splits a value into plain JSON and a "shape", which has the types that JSON loses.
 
+`_typed_json_decoding.py` reverses that.
 A step's record stores both, so a new host gets the result with its Python types, and other readers get plain JSON.
 For example, `(1, date(2030, 1, 2))` becomes `[1, "2030-01-02"]` with the shape
 `{"parts": {"1": {"scalar": "date"}}, "built_in": "tuple"}`. A plain value has an empty shape. The fields of a shape:
