@@ -38,8 +38,10 @@ function agentRow(a, allPaused, pauseButton) {
   const keepsWaiting = a.keepWaiting
     ? html`<span class="below" title="Its runs never end as lost">keeps waiting</span>`
     : nothing;
+  // Having no host is only a problem if runs wait for one.
   const hosts = a.hosts === 0 && a.waiting?.host ? html`<b class="bad">no host</b>` : number(a.hosts);
   const concurrency = a.concurrency ? html`<span class="below">at most ${number(a.concurrency)}</span>` : nothing;
+  // A narrow window hides the column "Oldest wait", and shows this text instead.
   const oldestIfNarrow = a.oldestReadyMs
     ? html`<span class="narrow dim">oldest ${counting(a.oldestReadyMs)}</span>`
     : nothing;
@@ -62,7 +64,8 @@ function agentRow(a, allPaused, pauseButton) {
 const runsOf = ({ agent }, filter) => `/ui/?${new URLSearchParams({ agent, ...filter })}`;
 
 /**
- * The number of waiting runs for each reason. No filter selects the runs without a name, so those have no link.
+ * The number of waiting runs for each reason, as links to those runs. The row for the runs that name no agent has no
+ * links, because no filter selects those runs.
  * @param {Agent} a
  */
 function waiting(a) {

@@ -12,12 +12,14 @@ const pollMs = 2000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
+  // hasJobs: all nodes are new enough to have settings of agents, and schedules.
   if (!hasJobs()) return frame.show("Agents", upgradeNote);
   const view = new AgentsView(frame);
   await view.load();
   frame.show("Agents", () => view.draw());
   for (;;) {
     await new Promise((next) => setTimeout(next, pollMs));
+    // After a temporary error, the page only says that it is not live, and the next poll tries again.
     if (!document.hidden) await view.load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
   }
 }
@@ -31,6 +33,7 @@ class AgentsView {
   #agentList = { agents: [] };
   /** @type {SchedulePage | Problem} */
   #schedulePage = { schedules: [] };
+  /** Numbers the loads, so that the response to an earlier one can be dropped. */
   #newestRequest = 0;
 
   /** @param {Frame} frame */

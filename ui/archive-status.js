@@ -1,12 +1,14 @@
-// The state of the archive, as a section of the cluster view.
+// The state of the archive, as a section of the cluster view. A "pack" is an object in the archive with many ended
+// runs. A "base" is a copy of the cluster's state, from which the backup continues.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { figure } from "./list-cells.js";
 import { ago, bytes, count, duration, number, roundDuration } from "./text/format.js";
 
 /** @import { Archive } from "./types.d.ts" */
 
-/** The archive promises that the backup is at most this many ms behind, and that deleted runs leave it within a day. */
+/** The archive promises that the backup is at most this many ms behind. */
 const maxLagMs = 5000;
+/** It also promises that deleted runs leave it within this many ms, which is a day. */
 const maxErasureMs = 86_400_000;
 
 /** What a problem means for an operator. */

@@ -5,9 +5,10 @@ const endTolerance = 48;
 
 export class AutoScroll {
   atEnd = true;
-  #top = 0;
-  /** @type {number | undefined} */
-  #below;
+  /** The scroll position at the last scroll event. */
+  #lastScrollTop = 0;
+  /** @type {number | undefined} the distance from the top of the visible part to the end. The next drawing keeps it */
+  #distanceToEnd;
 
   /**
    * @param {() => Element | null} box returns the element that scrolls
@@ -24,11 +25,12 @@ export class AutoScroll {
         if (!el || scrolled !== el) return;
         const wasAtEnd = this.atEnd;
         const isNearEnd = el.scrollHeight - el.scrollTop - el.clientHeight < endTolerance;
-        this.atEnd = isNearEnd || (wasAtEnd && el.scrollTop >= this.#top - 1); // only scrolling up leaves the end
-        this.#top = el.scrollTop;
+        // New content moves the end away, too. So only scrolling up, by more than a pixel, leaves the end.
+        this.atEnd = isNearEnd || (wasAtEnd && el.scrollTop >= this.#lastScrollTop - 1);
+        this.#lastScrollTop = el.scrollTop;
         if (wasAtEnd !== this.atEnd) changed();
       },
-      true,
+      true, // scroll events of elements do not bubble, so they are captured
     );
   }
 
@@ -37,7 +39,7 @@ export class AutoScroll {
     const el = this.box();
     if (!el) return;
     this.atEnd = false;
-    this.#below = el.scrollHeight - el.scrollTop;
+    this.#distanceToEnd = el.scrollHeight - el.scrollTop;
   }
 
   /** Stops following the end, so that the current scroll position stays. */
@@ -50,9 +52,9 @@ export class AutoScroll {
   drawn() {
     const el = this.box();
     if (!el) return;
-    if (this.#below !== undefined) {
-      el.scrollTop = el.scrollHeight - this.#below;
-      this.#below = undefined;
+    if (this.#distanceToEnd !== undefined) {
+      el.scrollTop = el.scrollHeight - this.#distanceToEnd;
+      this.#distanceToEnd = undefined;
     } else if (this.atEnd) {
       el.scrollTop = el.scrollHeight;
     } else if (el.scrollHeight <= el.clientHeight) {

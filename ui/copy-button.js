@@ -2,7 +2,10 @@
 import { html } from "./libraries/lit-html/lit-html.js";
 import { authorization } from "./api/credential.js";
 
-/** @param {string} text */
+/**
+ * Quotes a text for a POSIX shell: it's becomes 'it'\''s'.
+ * @param {string} text
+ */
 const quote = (text) => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /**
@@ -34,11 +37,13 @@ export const copyText = (name, text) =>
   html`<button type="button" class="quiet" @click=${(/** @type {MouseEvent} */ e) => copy(e, text())}>${name}</button>`;
 
 /**
+ * Copies a text, and lets the clicked button say "Copied" for a moment.
  * @param {MouseEvent} e
  * @param {string} text
  */
 async function copy(e, text) {
   const button = /** @type {HTMLElement} */ (e.currentTarget);
+  // Only the text node is changed, because lit-html keeps its markers among the children of the button.
   const label = [...button.childNodes].find((node) => node instanceof Text);
   try {
     await navigator.clipboard.writeText(text);

@@ -12,6 +12,8 @@ import { stripControls } from "./text/markup.js";
 const maxRuns = 100;
 
 /**
+ * Returns the error of a run, or "" if it cannot be read. It throws only after a temporary failure of the node, so that
+ * a later call tries again. A failure of the archive gives "".
  * @param {Run} listed
  * @returns {Promise<string>}
  */

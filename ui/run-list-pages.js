@@ -20,10 +20,12 @@ export class RunPages {
   async loadNewest(path) {
     const page = await this.#read(path);
     if (!page) return;
-    const loadedIds = new Set(page.runs.map((run) => run.runId));
+    const firstPageIds = new Set(page.runs.map((run) => run.runId));
     const oldest = page.runs.at(-1)?.startedAt ?? Infinity;
-    const isOlder = (/** @type {Run} */ run) => !loadedIds.has(run.runId) && run.startedAt <= oldest;
+    const isOlder = (/** @type {Run} */ run) => !firstPageIds.has(run.runId) && run.startedAt <= oldest;
+    // If the first page is also the last, no older run matches any more.
     const older = page.next && this.runs ? this.runs.filter(isOlder) : [];
+    // If older runs stay, the next page is still the one behind them.
     if (older.length === 0) this.nextPagePath = page.next;
     this.runs = [...page.runs, ...older];
     this.loaded(this.runs);

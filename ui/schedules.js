@@ -33,11 +33,11 @@ export class Schedules {
   #filter(prefix) {
     this.prefix = prefix;
     history.replaceState(null, "", location.pathname + (prefix ? `?${new URLSearchParams({ prefix })}` : ""));
-    this.#turn([]);
+    this.#showPage([]);
   }
 
   /** @param {string[]} cursors */
-  #turn(cursors) {
+  #showPage(cursors) {
     this.#cursors = cursors;
     this.changed();
   }
@@ -73,11 +73,12 @@ export class Schedules {
       this.#filter(/** @type {HTMLInputElement} */ (e.target).value);
     const previousButton =
       cursors.length > 0
-        ? html`<button @click=${() => this.#turn(cursors.slice(0, -1))}>Previous schedules</button> `
+        ? html`<button @click=${() => this.#showPage(cursors.slice(0, -1))}>Previous schedules</button> `
         : nothing;
+    // After a click on "Next", the old page stays until the new one arrives. Its cursor must not be added twice.
     const nextButton =
       next && next !== cursors.at(-1)
-        ? html`<button @click=${() => this.#turn([...cursors, next])}>Next schedules</button>`
+        ? html`<button @click=${() => this.#showPage([...cursors, next])}>Next schedules</button>`
         : nothing;
     return html`<div class="bar"><h2>Schedules</h2>
         <input aria-label="Schedule id begins with" placeholder="Schedule id begins with…" .value=${this.prefix}
@@ -99,6 +100,7 @@ const row = (s, allPaused) => {
   const skipWarning = s.skipped
     ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>`
     : nothing;
+  // A schedule ends when the access key that has set it expires.
   const expiryWarning = s.expiresAt
     ? html`<div
       class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>`
@@ -125,7 +127,8 @@ function outlook(s, allPaused) {
 }
 
 /**
- * The times are in the user's zone, which they name because the schedule can have another one.
+ * The next times of a schedule, in the user's time zone. The text names that zone, because the schedule can have
+ * another one. Seconds are shown only if a time is not on a full minute.
  * @param {Schedule} s
  */
 function times({ next, expiresAt = Infinity }) {

@@ -6,8 +6,13 @@ import { getExact, runPath } from "./api/request.js";
 /** @import { Message, Run } from "./types.d.ts" */
 
 /**
- * @typedef {{messages: Message[], messagesOmitted?: number, messageRunIds?: string[], runIds: string[], missingRunId?:
- *   string}} Branch
+ * A branch is the chain of runs that leads to one run, its head.
+ * @typedef {object} Branch
+ * @property {Message[]} messages the newest ones
+ * @property {number} [messagesOmitted] how many older messages there are
+ * @property {string[]} [messageRunIds] the run that has brought each message
+ * @property {string[]} runIds the oldest first
+ * @property {string} [missingRunId] a run that the branch follows, but that the thread does not have
  */
 
 /**
@@ -17,8 +22,8 @@ import { getExact, runPath } from "./api/request.js";
 const hadTurn = ({ skipped, wait }) => !skipped && wait?.for !== "thread";
 
 /**
- * Reads the newest messages up to a run.
- * @param {string | undefined} head
+ * Reads the newest messages of a branch.
+ * @param {string | undefined} head the id of its last run
  * @param {number} maxMessages
  * @returns {Promise<Branch>}
  */
@@ -29,37 +34,45 @@ export const readBranch = async (head, maxMessages) =>
 export const isSummary = (m) => m.activityType === "runlog.summary";
 
 /**
- * Returns the id of the first message after a summary. Only the node knows which summary counts.
+ * In a long chat, the model gets a summary instead of the older messages. This returns the id of the first message that
+ * the model still sees, which the summary has in its field `before`.
+ *
+ * A branch can have several summaries, and only the node knows which one counts. So this reads the transcript as the
+ * model gets it. There, that summary has become a user message with the same id.
  * @param {Branch} branch
  * @returns {Promise<string | undefined>}
  */
 export async function startOfView({ messages, runIds }) {
   if (!messages.some(isSummary)) return undefined;
   /** @type {Branch} */
-  const short = await getExact(`${runPath(runIds[runIds.length - 1])}/transcript?scope=branch&summarized=true`);
+  const summarized = await getExact(`${runPath(runIds[runIds.length - 1])}/transcript?scope=branch&summarized=true`);
   const summary = messages.findLast(
-    (m) => isSummary(m) && short.messages.some(({ id, role }) => id === m.id && role === "user"),
+    (m) => isSummary(m) && summarized.messages.some(({ id, role }) => id === m.id && role === "user"),
   );
   return Object(summary?.content).before;
 }
 
 /**
- * Returns where the runs of a branch are among its shown messages. A run begins before one message, and ends before the
- * message `next`. "" is the end of the branch.
+ * Returns where the runs of a branch are among its shown messages. `before` is the id of a run's first message, and
+ * `next` is that of the first message of the later runs. A run without a message has `next` in both. "" is the end of
+ * the branch. Results of tools do not count, because they are shown inside their calls.
  * @param {Branch} branch
  * @returns {Map<string, {before: string, next: string}>}
  */
 export function turnsOf({ messages, messagesOmitted, messageRunIds = [], runIds }) {
   const positions = new Map(runIds.map((id, i) => [id, i]));
-  const positionOf = (/** @type {number} */ message) => positions.get(messageRunIds[message]) ?? -1;
+  const runPositionOf = (/** @type {number} */ message) => positions.get(messageRunIds[message]) ?? -1;
+  // The id of the first message of the run at a position, or of a later run.
   const firstFrom = (/** @type {number} */ position) =>
-    messages.find((m, i) => m.role !== "tool" && positionOf(i) >= position)?.id ?? "";
-  const visibleRuns = [...positions].filter(([, position]) => !messagesOmitted || position >= positionOf(0));
+    messages.find((m, i) => m.role !== "tool" && runPositionOf(i) >= position)?.id ?? "";
+  // Runs that lie wholly in the omitted messages are left out.
+  const visibleRuns = [...positions].filter(([, position]) => !messagesOmitted || position >= runPositionOf(0));
   return new Map(
     visibleRuns.map(([runId, position]) => [runId, { before: firstFrom(position), next: firstFrom(position + 1) }]),
   );
 }
 
+/** Draws the notes "Version 2 of 3" with their links. Runs that follow the same run are versions of each other. */
 export class Versions {
   /**
    * The run that each run follows, the oldest first. It is "" at the beginning of a branch.
@@ -67,12 +80,12 @@ export class Versions {
    */
   #follows = new Map();
   /**
-   * The runs that follow each run.
+   * The runs that follow each run, the oldest first. So each list has the versions of one turn.
    * @type {Map<string | undefined, string[]>}
    */
-  #next = new Map();
+  #followers = new Map();
   /**
-   * The runs that have another version, by the message before which the web UI says so. "" is the end.
+   * The runs that have another version, by the id of the message above which their note stands. "" is the end.
    * @type {Map<string, string[]>}
    */
   #marks = new Map();
@@ -84,9 +97,10 @@ export class Versions {
   constructor(branch, runs) {
     let previous = "";
     for (const { runId, parentRunId } of inTurnOrder(runs)) {
+      // A run without a parent follows the run before it. A run whose parent is not listed begins a branch.
       const followed = parentRunId ?? previous;
       this.#follows.set(runId, this.#follows.has(followed) ? followed : "");
-      this.#next.set(this.#follows.get(runId), [...this.#versionsOf(runId), runId]);
+      this.#followers.set(this.#follows.get(runId), [...this.#versionsOf(runId), runId]);
       previous = runId;
     }
     for (const [runId, { before }] of turnsOf(branch)) {
@@ -107,11 +121,11 @@ export class Versions {
 
   /** @param {string} runId */
   #versionsOf(runId) {
-    return this.#next.get(this.#follows.get(runId)) ?? [];
+    return this.#followers.get(this.#follows.get(runId)) ?? [];
   }
 
   /**
-   * Leads to the newest branch that has a run.
+   * Links to the newest branch that contains a run. Its head is the newest run that descends from that run.
    * @param {string | undefined} runId
    * @param {string} text
    */
@@ -126,8 +140,11 @@ export class Versions {
 }
 
 /**
- * Returns the oldest run first. A retry comes before the messages that were queued behind its failed run, and after the
- * ended runs that it has passed.
+ * Returns the runs that had a turn, in the order of their turns. That is the order of their creation, except for a
+ * retry, which goes before the runs that were queued behind its failed run. Runs that had ended before the retry was
+ * created stay before it: the retry has "passed" them.
+ *
+ * For example, A fails, B is created and ends, C is queued, and then A is retried. The order is A, B, the retry, C.
  * @param {Run[]} runs the newest first
  */
 export function inTurnOrder(runs) {

@@ -1,5 +1,6 @@
 // The sign-in for a cluster with access control. The key or ticket is stored for this browser tab only. It is never
-// part of a URL, and it is gone when the tab is closed.
+// part of a URL, and it is gone when the tab is closed. A ticket is a short-lived credential with a part of a key's
+// permissions.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 
 /** @import { Problem } from "./request.js" */

@@ -33,7 +33,8 @@ export class Problem extends Error {
 }
 
 /**
- * Reports whether the same request can succeed later: the node is restarting, busy, or without a leader.
+ * Reports whether the same request can succeed later: the node is restarting, busy, or without a leader. An error that
+ * is no Problem counts as a lost connection.
  * @param {unknown} error
  */
 export const isTemporary = (error) =>
@@ -82,7 +83,8 @@ export const get = async (path, signal) => (await send(path, { signal })).json()
 export const getText = async (path, accept = "application/json") => (await send(path, { headers: { accept } })).text();
 
 /**
- * Returns JSON in which a number that JavaScript would change keeps its digits for `JSON.stringify`.
+ * Returns parsed JSON, and keeps long numbers exact. JSON.parse would round 12345678901234567890. Such a number becomes
+ * a JSON.rawJSON object if the browser has those, so that `JSON.stringify` prints the original digits.
  * @param {string} path
  * @returns {Promise<any>}
  */

@@ -9,7 +9,7 @@ import { isTemporary, send } from "./request.js";
  * connection open, because browsers allow only six connections to a node.
  * @param {() => string} path returns the path that continues after the last event
  * @param {(events: {id: string, data: any}[]) => boolean | void} onEvents
- * @param {(connected: boolean) => void} onLive
+ * @param {(connected: boolean) => void} onLive is called when the stream has connected, and when it has broken
  */
 export async function follow(path, onEvents, onLive) {
   for (let wait = minRetryMs; ; wait = Math.min(2 * wait, maxRetryMs)) {
@@ -39,9 +39,10 @@ export async function follow(path, onEvents, onLive) {
   }
 }
 
-// Times in ms. The node sends something at least every 15 s, so a stream that is silent for longer is broken.
+// The pause before a new connection doubles from the first of these to the second.
 const minRetryMs = 250;
 const maxRetryMs = 5000;
+/** The node sends something at least every 15 s, so a stream that is silent for this long is broken. */
 const idleTimeoutMs = 40_000;
 
 /**

@@ -7,7 +7,7 @@ import { statusesOf } from "./actions.js";
 /** @import { Action, ListedRun } from "./actions.js" */
 /** @import { Problem } from "../api/request.js" */
 
-/** A browser has six connections to a node, and the list needs two. */
+/** How many requests run at once. A browser has six connections to a node, and the list of runs needs two. */
 const concurrency = 4;
 
 const retryMs = 1000;
@@ -21,6 +21,7 @@ export class Batch {
   phase = "counting";
   total = 0;
   done = 0;
+  /** How many runs needed no change, for example because they had ended before the cancel. */
   needless = 0;
   /** @type {{runId: string, why: string}[]} */
   refused = [];
@@ -28,10 +29,12 @@ export class Batch {
   stalled = false;
   stopped = false;
   /**
-   * How many interrupts of the filter the action leaves open, if that is known.
+   * How many interrupts stay open in the runs of the filter, if that is known. A run ends when it raises an interrupt,
+   * so cancelling the open runs does not close any interrupt of such a run.
    * @type {number | undefined}
    */
   openInterrupts = 0;
+  /** Whether the user has chosen to cancel those interrupts, too. */
   withInterrupts = false;
   /** @type {ListedRun[]} */
   #runs = [];
@@ -40,7 +43,7 @@ export class Batch {
    * @type {ListedRun[]}
    */
   #interruptedRuns = [];
-  /** @type {ListedRun[][]} */
+  /** @type {ListedRun[][]} the runs to change, in groups. Each group is finished before the next one begins */
   #rounds = [];
 
   /**
@@ -54,6 +57,7 @@ export class Batch {
     this.changed = changed;
   }
 
+  /** Lists the runs of the filter. Then the batch waits for the user's confirmation. */
   async select() {
     for (const status of statusesOf(this.action, this.query)) {
       for await (const page of this.#pages(status)) {
@@ -104,8 +108,12 @@ export class Batch {
     }
   }
 
-  /** Counts open interrupts. Children of the selected runs do not count, because cancelling a caller closes theirs. */
+  /**
+   * Counts open interrupts. Children of the selected runs do not count, because cancelling a caller closes theirs.
+   * Deferred children (`deferOn`) do not count either: they clean up after their caller, so a bulk cancel spares them.
+   */
   async #countInterrupts() {
+    // The filter `wait` selects only open runs, and a run with an interrupt has ended.
     if (!this.action.leavesInterrupts || this.query.has("wait")) return;
     const interruptedRuns = [];
     const selected = new Set(this.#runs.map((r) => r.runId));
@@ -153,6 +161,8 @@ export class Batch {
         else this.needless++;
         this.stalled = false;
       } catch (e) {
+        // The node has responded if the archive fails or the thread's queue is full. These count as refusals, so that
+        // one such run does not hold up the batch.
         this.stalled = isTemporary(e) && !isArchiveError(e) && /** @type {Problem} */ (e).code !== "queue_full";
         if (!this.stalled) this.refused.push({ runId, why: /** @type {Problem} */ (e).message });
       }

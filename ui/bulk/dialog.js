@@ -9,8 +9,8 @@ import { Batch } from "./batch.js";
 /** @import { Frame } from "../types.d.ts" */
 /** @import { Action } from "./actions.js" */
 
-/** The dialog names this many rejected runs. */
-const maxListedRejections = 20;
+/** The dialog names at most this many of the runs for which the cluster has refused the action. */
+const maxListedRefusals = 20;
 
 export class BulkActions {
   /** @type {Batch | undefined} */
@@ -25,7 +25,8 @@ export class BulkActions {
   }
 
   /**
-   * The buttons for the actions that can apply to the runs of a filter.
+   * The buttons for the actions that can apply to the runs of a filter. There are none if the nodes are too old, or if
+   * the user lacks the permission.
    * @param {() => URLSearchParams} filter returns the query of the list
    */
   buttons(filter) {
@@ -134,18 +135,22 @@ function openInterruptsWarning(n) {
   return n === 0 ? nothing : html`<p class="warn" role="status">${fact}. A later approval continues the work.</p>`;
 }
 
-/** @param {Batch} batch */
+/**
+ * Shows the counts, as in "7 of 9 runs: 5 cancelled, 2 had ended". `done` and `needless` count the runs that were
+ * changed and those that needed no change. `action.done` and `action.needless` are the words for them.
+ * @param {Batch} batch
+ */
 function progress({ phase, action, total, done, needless, refused, stalled, openInterrupts }) {
-  const decided = done + needless + refused.length;
+  const handled = done + needless + refused.length;
   const parts = [
     `${number(done)} ${action.done}`,
     needless > 0 && `${number(needless)} ${action.needless}`,
     refused.length > 0 && `${number(refused.length)} refused`,
   ];
-  const ending = decided < total ? "Stopped" : "Done";
+  const ending = handled < total ? "Stopped" : "Done";
   const title = phase === "working" ? "Keep this page open" : ending;
-  const rejections = refused
-    .slice(0, maxListedRejections)
+  const refusals = refused
+    .slice(0, maxListedRefusals)
     .map(
       ({ runId, why }) =>
         html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`,
@@ -155,9 +160,9 @@ function progress({ phase, action, total, done, needless, refused, stalled, open
       ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>`
       : nothing;
   return html`<h2 id="bulk-title" aria-live="polite">${title}</h2>
-    <progress aria-label="Progress" max=${total} value=${decided}></progress>
-    <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
+    <progress aria-label="Progress" max=${total} value=${handled}></progress>
+    <p>${number(handled)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
     ${phase === "over" ? openInterruptsWarning(openInterrupts) : nothing}
     ${stallWarning}
-    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${rejections}</ul>`}`;
+    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${refusals}</ul>`}`;
 }

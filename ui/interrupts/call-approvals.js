@@ -1,4 +1,5 @@
-// Matches the tool calls of a transcript with the interrupts that ask for their approval.
+// Matches the tool calls of a transcript with the interrupts that ask for their approval. An interrupt can name one
+// call by its `toolCallId`. The interrupts of LangChain also list calls in their message: the "reviewed" calls.
 import { isDenial } from "./approval-payload.js";
 import { isSameCall, reviewedCalls } from "./langchain-review.js";
 
@@ -6,8 +7,8 @@ import { isSameCall, reviewedCalls } from "./langchain-review.js";
 
 /** @typedef {{id: string, function: {name: string, arguments: string}, runId?: string}} MadeCall */
 /**
- * The newest interrupt about a call. If `guardsCall` is false, the tool itself may have raised the interrupt, and it
- * can continue after a denial.
+ * The newest interrupt about a call. `guardsCall` says that the call runs only after an approval. If it is false,
+ * the tool itself may have raised the interrupt, and it can continue after a denial.
  * @typedef {Interrupt & {isDenied: boolean, guardsCall: boolean}} Approval
  */
 
@@ -24,7 +25,8 @@ export function approvalsOf(calls, interrupts) {
     const reviewed = reviewedCalls(entry);
     const isDenied = entry.status === "cancelled" || isDenial(entry);
     const guardsCall = entry.interrupt.metadata?.["runlog.expects"] === "approval";
-    // The interrupt of a subagent names the outer call, which goes on after a denial.
+    // First the call that the interrupt names. If there are reviewed calls, a denial is only about those. For example,
+    // the interrupt of a subagent names the outer call that runs the subagent, and that call goes on after a denial.
     approvals.set(entry.interrupt.toolCallId, { ...entry, isDenied: isDenied && reviewed.length === 0, guardsCall });
     for (const { call, position } of matchReviewedCalls(entry, reviewed, calls))
       approvals.set(call.id, { ...entry, isDenied: isDenied || rejects(entry, position), guardsCall: true });
@@ -33,7 +35,8 @@ export function approvalsOf(calls, interrupts) {
 }
 
 /**
- * LangChain's interrupts list calls without ids, so these belong to the last equal calls of their run.
+ * Finds the reviewed calls in the transcript. They have no ids, so they are compared by name and arguments. The call
+ * that the interrupt names is preferred. Otherwise the last equal calls of the run match, so the search goes backwards.
  * @param {Interrupt} entry
  * @param {import("./langchain-review.js").ReviewedCall[]} reviewed the calls that the interrupt lists
  * @param {MadeCall[]} calls
@@ -44,10 +47,10 @@ function matchReviewedCalls(entry, reviewed, calls) {
   const unmatched = calls.filter(({ runId }) => runId === entry.runId);
   for (const [position, wanted] of [...reviewed.entries()].reverse()) {
     const isWanted = (/** @type {MadeCall} */ call) => isSameCall(call.function, wanted);
-    const named = calls.find((call) => call.id === entry.interrupt.toolCallId && isWanted(call));
-    const call = named ?? unmatched.findLast(isWanted);
+    const namedByInterrupt = calls.find((call) => call.id === entry.interrupt.toolCallId && isWanted(call));
+    const call = namedByInterrupt ?? unmatched.findLast(isWanted);
     if (!call) continue;
-    if (!named) unmatched.splice(unmatched.indexOf(call), 1);
+    if (!namedByInterrupt) unmatched.splice(unmatched.indexOf(call), 1);
     matches.push({ call, position });
   }
   return matches;

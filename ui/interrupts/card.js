@@ -18,7 +18,7 @@ import { approvalObstacle, decisions, denialObstacle, proposedDecision } from ".
  * @property {number} pendingCount how many interrupts of its run need a decision
  * @property {Decision | undefined} chosen the decision on this card, until it is sent
  * @property {boolean} isSending
- * @property {() => boolean} ignoresClicks
+ * @property {() => boolean} ignoresClicks true for a moment after cards have moved, when a click may hit the wrong one
  * @property {(decision: Decision) => void} choose
  * @property {() => string} curlCommand
  * @property {(text: string) => void} notice
@@ -44,6 +44,7 @@ function decisionBar(props) {
   const { entry } = props;
   const withdraw = decisionButton(props, decisions.withdraw, "Cancel the interrupt");
   if (entry.status === "expired") {
+    // If other interrupts of the run are open, this one is cancelled together with the decisions on those.
     const action = props.pendingCount > 0 ? nothing : withdraw;
     return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${action}</div>`;
   }
@@ -111,7 +112,10 @@ function customDecisionForm({ entry, pendingCount, chosen, isSending, choose, no
  */
 const isByKey = (click) => click.detail === 0 && click.target === document.activeElement;
 
-/** @param {Interrupt} entry */
+/**
+ * Reports whether the agent allows a decision only with the permission `write`. A cancel does not need it.
+ * @param {Interrupt} entry
+ */
 const needsWrite = (entry) => entry.interrupt.metadata?.["runlog.needs"] === "write";
 
 /** @param {import("./langchain-review.js").VisibleCall} call */

@@ -76,6 +76,7 @@ export class InterruptCards {
     this.#drawnKeys = keys;
     if (!hasMoved) return;
     this.#ignoreClicksUntil = performance.now() + clickGuardMs;
+    // Shortly after that time, a drawing shows the buttons as enabled again.
     setTimeout(this.frame.draw, clickGuardMs + 20);
   }
 
@@ -122,12 +123,14 @@ export class InterruptCards {
     if (!pendingIn(ofRun).every((item) => this.#chosen.has(keyOf(item)))) return;
     this.#sending = true;
     try {
+      // `entry` is added because it need not be pending: the user can cancel an expired interrupt.
       const chosenById = new Map(
         [...pendingIn(ofRun), entry].map((item) => [
           item.interruptId,
           /** @type {Decision} */ (this.#chosen.get(keyOf(item))),
         ]),
       );
+      // An expired interrupt can only be cancelled. The same request does that.
       for (const id of await expiredIds(entry, ofRun)) if (!chosenById.has(id)) chosenById.set(id, decisions.withdraw);
       const created = await post("/v1/runs", requestOf(entry, [...chosenById]));
       this.onDecided(created.runId);

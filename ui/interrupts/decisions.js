@@ -22,7 +22,8 @@ export const decisions = {
 };
 
 /**
- * Says why one approval cannot cover the calls of an interrupt, if that is so.
+ * An interrupt of LangChain can list several tool calls, each with the decisions that it allows. One approval covers
+ * all of them. This says why the card cannot offer that approval, or returns undefined.
  * @param {Interrupt} entry
  */
 export function approvalObstacle(entry) {
@@ -55,6 +56,7 @@ export const proposedDecision = (entry) => (approvalObstacle(entry) ? decisions.
  * @param {[string, Decision][]} chosenById by the id of the interrupt
  */
 export function requestOf({ threadId, runId }, chosenById) {
+  // A later run can use the same interrupt id. With this field, the decision counts only for the interrupt of this run.
   const metadata = JSON.stringify({ "runlog.askedBy": runId });
   const resume = chosenById.map(([id, { status, payload }]) => {
     const payloadField = payload === undefined ? "" : `,"payload":${payload}`;
@@ -64,8 +66,9 @@ export function requestOf({ threadId, runId }, chosenById) {
 }
 
 /**
- * Returns the ids of a run's expired interrupts. An entry with `askedAt` comes from GET /v1/interrupts, which lists
- * only one status. In that case, the expired ones are loaded from the thread.
+ * Returns the ids of a run's expired interrupts, which are cancelled in the request that decides on its other ones.
+ * An entry with `askedAt` comes from GET /v1/interrupts, which lists only one status. In that case, `ofRun` can lack
+ * the expired ones, so they are loaded from the thread.
  * @param {InterruptEntry} entry
  * @param {InterruptEntry[]} ofRun
  */

@@ -28,7 +28,7 @@ export const interruptEntries = (interrupts, threadId, messages) =>
 export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
 /**
- * The text of an interrupt.
+ * The text of an interrupt. The message of a LangChain interrupt is JSON with tool calls, so its text names those.
  * @param {Interrupt} entry
  */
 export function interruptText(entry) {
@@ -40,7 +40,7 @@ export function interruptText(entry) {
 }
 
 /**
- * Where an interrupt comes from. Only the list of all interrupts has these facts.
+ * Where an interrupt comes from. Only entries from the list of all interrupts show this. They alone have `askedAt`.
  * @param {InterruptEntry} entry
  */
 export function origin({ threadId, runId, agent, askedAt }) {

@@ -21,11 +21,14 @@ const lookAhead = 500;
  * @param {InterruptEntry[]} visible
  */
 export async function readAgain(path, limit, visible) {
-  const cards = visible.filter((entry) => !isDecided(entry)).map(keyOf);
+  const visibleKeys = visible.filter((entry) => !isDecided(entry)).map(keyOf);
   const newest = await read(path, limit);
-  const keys = new Set([...cards, ...newest.entries.map(keyOf)]);
+  // The keys of the new list, in its order.
+  const keys = new Set([...visibleKeys, ...newest.entries.map(keyOf)]);
+  // A visible card that is not among the newest interrupts may be gone, or only pushed back. A longer read tells which.
   const all = newest.more && keys.size > newest.entries.length ? await read(path, limit + lookAhead) : newest;
   const byKey = new Map(all.entries.map((entry) => [keyOf(entry), entry]));
+  // Cards that were not found again are dropped.
   const entries = [...keys].flatMap((key) => byKey.get(key) ?? []);
   return { entries, more: all.more || entries.length < byKey.size };
 }
@@ -46,7 +49,8 @@ async function read(path, limit) {
     entries.push(...page.interrupts);
     cursor = page.nextCursor;
     if (!cursor) return { entries, more: false };
-    const whole = entries.filter((entry) => entry.runId !== entries.at(-1)?.runId);
-    if (entries.length >= limit && whole.length > 0) return { entries: whole, more: true };
+    // The interrupts of the last run can continue on the next page, so that run is left out.
+    const ofCompleteRuns = entries.filter((entry) => entry.runId !== entries.at(-1)?.runId);
+    if (entries.length >= limit && ofCompleteRuns.length > 0) return { entries: ofCompleteRuns, more: true };
   }
 }

@@ -23,6 +23,7 @@ const pollMs = 5000;
 
 /** @param {Frame} frame */
 export async function open(frame) {
+  // isUpgraded: all nodes are new enough to list interrupts.
   if (!isUpgraded()) return frame.show("Interrupts", upgradeNote);
   const view = new InterruptListView(frame);
   frame.show("Interrupts", () => view.draw());
@@ -47,9 +48,10 @@ const upgradeNote = () => html`<div class="bar"><h1>Interrupts</h1></div>
 class InterruptListView {
   /** @type {LoadedInterrupts | undefined} */
   #loaded;
-  /** @type {string | undefined} the run of the user's last decision */
+  /** @type {string | undefined} the new run that the user's last decision has created */
   #resumedRunId;
   #limit = pageSize;
+  /** Numbers the loads, so that the response to an earlier one can be dropped. */
   #newestRequest = 0;
 
   /** @param {Frame} frame */

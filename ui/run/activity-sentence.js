@@ -1,4 +1,7 @@
 // Says in a sentence what an open run is doing now, or was doing at an earlier moment.
+//
+// Two sources say what a run waits for, such as "time" or "message". `run.wait` comes from the cluster, and is polled.
+// `waitsFor` comes from the run's last event, if the host has announced a wait in it before releasing the run.
 import { counting, roughly } from "../text/format.js";
 import { awaited, whyItWaits } from "../wait-status.js";
 import { took } from "./tool-call.js";
@@ -24,6 +27,7 @@ export function liveActivity(run, running, now, waitsFor) {
   const isExpired = run.lease?.state === "lapsed";
   const lease = leaseRemark(run, waitsFor);
   if (run.wait) {
+    // Waiting for a host is worth a warning after a while, unless the run comes out of an announced wait.
     const lacksHost = run.wait.for === "host" && silence > silentAfterMs && !waitsFor;
     return { text: whyItWaits(run) + lease, tone: lacksHost ? "warn" : "" };
   }
@@ -58,7 +62,7 @@ function workText(run, running, now) {
  */
 function leaseRemark({ lease, wait }, waitsFor) {
   if (lease?.state === "lapsed") return ` The lease of ${lease.holder} has expired: another host can take over.`;
-  // The event and the state can arrive in any order.
+  // Either source is enough, because the event and the poll can arrive in any order.
   const planned = waitsFor || /^(time|message|calls)$/.test(wait?.for ?? "");
   return lease?.state === "released" && !planned ? ` ${lease.holder} has released it.` : "";
 }

@@ -53,6 +53,7 @@ export function arrangeCalls(tools, scale, until) {
 function barOf(call, scale, until) {
   const isRunning = call.status === "called" || call.status === "streaming";
   const to = call.resultAt ?? (isRunning ? until : (call.endedAt ?? call.startedAt));
+  // A bar is at least 3 pixels wide, also at the right edge.
   const x = Math.min(scale.width - 3, scale.x(call.startedAt));
   const width = Math.max(3, scale.x(to) - x);
   return { x, width, name: call.name, status: outcome(call), took: to - call.startedAt, calls: 1 };
@@ -62,7 +63,8 @@ const rightEdge = (/** @type {CallBar} */ bar) => bar.x + bar.width;
 const lastBar = (/** @type {CallBar[]} */ row) => row[row.length - 1];
 
 /**
- * Returns the bar that a short bar can join, if there is one.
+ * Returns the bar that a short bar can join, if there is one. It is the last of its row, is short or joined itself, and
+ * leaves a gap of less than 2 pixels.
  * @param {CallBar[][]} rows
  * @param {CallBar} bar
  */
@@ -73,8 +75,8 @@ function shortNeighbour(rows, bar) {
 }
 
 /**
- * Returns the first row that has room for a bar, or a new one. When no more rows are allowed, calls overlap in the
- * last.
+ * Returns the first row that has room for a bar, or adds a new one. Half a pixel of overlap still counts as room. When
+ * no more rows are allowed, calls overlap in the last.
  * @param {CallBar[][]} rows
  * @param {CallBar} bar
  */
@@ -87,7 +89,8 @@ function rowWithRoom(rows, bar) {
 
 /**
  * @param {CallBar[][]} rows
- * @param {{y: number, height: number, row: number}} layout in pixels
+ * @param {{y: number, height: number, row: number}} layout in pixels: the top of the first row, the height of a bar,
+ *   and the distance between two rows
  */
 export function drawCalls(rows, layout) {
   return rows.map((row, i) =>

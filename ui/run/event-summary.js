@@ -8,6 +8,7 @@ const maxLength = 160;
 
 /** @param {Event} e */
 export function eventSummary(e) {
+  // An event can withdraw a message or a tool call, which removes it from the transcript.
   if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, maxLength);
   const waitsFor = waitIn(e);
   if (waitsFor) return `waits for ${awaited(waitsFor)}`.slice(0, maxLength);

@@ -1,5 +1,8 @@
 // Keeps the newest state of a run up to date from its event stream. Text deltas are applied directly. Any other event
 // that changes the transcript causes a reload from the node.
+//
+// The state has two parts. The "moment" has the run, its messages and its tool calls at an offset. The "outline" has
+// the times for the timeline. The outline takes each event at once, so it can be ahead of the moment.
 import { isTemporary, runPath } from "../api/request.js";
 import { follow } from "../api/stream.js";
 import { addText, momentAt } from "./at-offset.js";
@@ -12,7 +15,7 @@ import { isStepRecord } from "./event-kinds.js";
 export class LiveState {
   /** How many of the newest messages the web UI has. */
   maxMessages;
-  /** How many step records have arrived. */
+  /** How many step records have arrived. These events hold the progress of steps, so the view reloads its steps. */
   stepRecords = 0;
   /** @type {Record[]} events that are not in the moment yet */
   #queued = [];
@@ -53,7 +56,7 @@ export class LiveState {
       },
       this.frame.live,
     );
-    this.frame.live(undefined);
+    this.frame.live(undefined); // the run has ended, so the page is neither live nor disconnected
   }
 
   /** Applies the queued events to the moment, until one of them needs a reload from the node. */
@@ -61,6 +64,7 @@ export class LiveState {
     if (this.#isLoading) return;
     while (this.#queued.length > 0) {
       const next = this.#queued[0];
+      // A reloaded moment can already contain the event. addText changes the moment, or returns false if it cannot.
       if (next.offset >= this.moment.offset && !addText(this.moment, next)) {
         this.refresh();
         break;

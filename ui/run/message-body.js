@@ -10,7 +10,7 @@ import { contentText } from "../text/message-content.js";
 export const messageBody = (m) => picture(m) ?? formattedText(m);
 
 /**
- * A picture that a model has made. Only its own bytes are shown, so an agent cannot make the browser send a request.
+ * A picture that a model has made. Only a data URL is shown, so an agent cannot make the browser send a request.
  * @param {Message} m
  */
 function picture({ activityType, content }) {
@@ -21,13 +21,15 @@ function picture({ activityType, content }) {
 }
 
 /**
- * A cache of formatted message texts. A text is formatted again only if it has changed.
+ * A cache of formatted message texts, by role and id. A text is formatted again only if it has changed. The cache is
+ * emptied when it has grown large.
  * @type {Map<string, {text: string, drawn: Drawn}>}
  */
 const formatted = new Map();
 
 /** @param {Message} m */
 function formattedText(m) {
+  // The content of a summary of older messages is an object, with the summary in `text`.
   const text = m.error ?? contentText(isSummary(m) ? Object(m.content).text : m.content);
   if (!text) return nothing;
   let cached = formatted.get(m.role + m.id);

@@ -1,4 +1,6 @@
-// The data of a run that only some parts of the run view need. Each value is loaded when a drawing first wants it.
+// The data of a run that only some parts of the run view need. Each value is a LatestRequest: it is loaded when a
+// drawing first calls its `want(key)`, and again when the key changes. A loader with the parameter `_` does not need
+// the key for its request.
 import { getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { lastField } from "../text/json.js";
@@ -16,25 +18,30 @@ export class OnDemandData {
    */
   constructor(frame, run) {
     const path = runPath(run.runId);
+    /** The agent's state at an offset, as JSON text. */
     this.state = new LatestRequest(
       async (/** @type {number} */ offset) => lastField(await getText(`${path}/state?at=${offset}`), "state"),
       frame.draw,
       frame.fail,
     );
+    /** The run itself at an offset, as JSON text. */
     this.record = new LatestRequest(
       (/** @type {number} */ offset) => getText(`${path}?at=${offset}`),
       frame.draw,
       frame.fail,
     );
     this.interrupts = new LatestRequest((/** @type {string} */ _) => interruptsOf(run), frame.draw, frame.fail);
+    // An open interrupt can expire, or somebody else can decide on it. Neither adds an event to this run.
     setInterval(() => {
       if (document.hidden) return;
       if (this.interrupts.value?.some((i) => i.status === "pending")) this.interrupts.reload();
     }, interruptPollMs);
     this.children = new LatestRequest((/** @type {string} */ _) => childrenOf(run.runId), frame.draw, frame.fail);
-    // This can fail for a retry, whose first run may have been deleted.
+    // The key says whether the run has its first event, which holds the input. The request can fail for a retry, whose
+    // first run may have been deleted.
     this.input = new LatestRequest((/** @type {boolean} */ _) => inputOf(run), frame.draw, logOnly);
-    // This fails on an older node, which does not have the route.
+    // The tokens of the run together with its children. `paced` puts pauses between the requests. They fail on an older
+    // node, which does not have the route.
     this.familyTokens = new LatestRequest(
       paced(() => tokensWithChildren(run.runId)),
       frame.draw,
@@ -44,7 +51,7 @@ export class OnDemandData {
 }
 
 /**
- * Loads the interrupts of a run from its thread.
+ * Loads the interrupts of a run from its thread. The query keeps the rest of the response small.
  * @param {Run} run
  * @returns {Promise<Interrupt[]>}
  */

@@ -11,10 +11,11 @@ import { liveActivity, pastActivity } from "./activity-sentence.js";
 /** @typedef {{text: string, tone: "" | "good" | "warn" | "bad"}} StatusLine */
 
 /**
- * @param {Moment} moment
+ * @param {Moment} moment the run as it was at the shown offset
  * @param {boolean} live the moment is the present one
- * @param {string} [waitsFor] what the host has let the run wait for, if nothing was written since
- * @param {boolean} [explained] the web UI shows the cause of the run's failure
+ * @param {string} [waitsFor] present if the moment's last event says that the run begins to wait: what it waits for,
+ *   such as "time"
+ * @param {boolean} [explained] the view already shows the agent's exception above this sentence
  * @returns {StatusLine}
  */
 export function statusSentence({ run, tools }, live, waitsFor, explained) {

@@ -6,7 +6,8 @@
  * @typedef {object} Span an attempt in time
  * @property {Attempt} attempt
  * @property {number} from
- * @property {number} to if the attempt was cut off, the last time at which it can have run
+ * @property {number} to if the attempt was cut off, which means that its host has gone, the last time at which it can
+ *   have run
  * @property {Step["status"]} status
  */
 
@@ -44,7 +45,8 @@ function attemptStatus(step, attempt, isLast) {
 export const attemptCount = (step) => (isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0));
 
 /**
- * A sleep or an inbox begins again on each host. That is no new attempt.
+ * Reports whether a step waits for a time or a message. Such a step begins again on each host, which is no new attempt.
+ * It has `until`, the end of its wait. So has a step that waits for its next attempt, but that one has an error.
  * @param {Step} step
  */
 export const isWait = ({ until, attempts }) => until !== undefined && attempts.every((a) => a.error === undefined);

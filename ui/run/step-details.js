@@ -1,4 +1,4 @@
-// What an open step shows in the view "Steps": its attempts, its model, its arguments, and its result or error.
+// What an expanded step shows in the view "Steps": its attempts, its model, its arguments, and its result or error.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { output, stripControls } from "../text/markup.js";
 import { bytes, duration, epochMark, exactClock, number } from "../text/format.js";
@@ -11,9 +11,9 @@ import { statusOf } from "./step-data.js";
 
 /**
  * @param {Step} step
- * @param {(Span & {host?: string})[]} spans
+ * @param {(Span & {host?: string})[]} spans its attempts, each with its time and status
  * @param {NamedCall | undefined} call
- * @param {ModelInstructions | undefined} told
+ * @param {ModelInstructions | undefined} told what the step's model got beside the conversation
  */
 export function stepDetails(step, spans, call, told) {
   const nameLine = part(
@@ -71,12 +71,14 @@ function modelPart({ usage }) {
 /** @param {Step} step */
 function errorPart({ error, stack }) {
   if (error === undefined) return nothing;
+  // A stack often repeats the message of its error.
   const text = stack?.includes(error) ? stack : [error, stack].filter(Boolean).join("\n\n");
   return part("Error", html`<pre tabindex="0">${stripControls(text)}</pre>`);
 }
 
 /** @param {Step} step */
 function resultPart(step) {
+  // The step of a model call has the model's reply in `answer`.
   if (step.answer) return replyPart(step.answer);
   if (step.result === undefined) return nothing;
   const fullBytes = step.resultBytes ?? 0;

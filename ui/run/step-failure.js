@@ -5,9 +5,11 @@
 /** @typedef {Failure & {step?: Step, outer?: string}} Cause */
 
 /**
- * Why a run has failed: the agent's exception, and the step that it came from. If the agent has only let the error of a
- * step pass, the cause is that error, and `outer` is the agent's stack. Older packages store no exception. Then the
- * cause is the error of the last step.
+ * Why a run has failed. `failure` is the exception with which the agent has ended. There are three cases:
+ *   - The agent did not catch the error of a step. The cause is that error. If the step and the agent have different
+ *     stacks, `outer` is that of the agent.
+ *   - The agent threw its own exception. The cause is that exception, with the step whose error it quotes, if any.
+ *   - The host used an older version of runlog, which stores no exception. The cause is the error of the last step.
  * @param {StepsResponse} response
  * @returns {Cause | undefined}
  */

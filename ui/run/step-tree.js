@@ -18,19 +18,21 @@ import { stepDetails } from "./step-details.js";
  * @typedef {object} StepTreeProps
  * @property {Step[]} steps
  * @property {number} omitted how many steps the node has left out
- * @property {Record<string, ModelInstructions> | undefined} told
+ * @property {Record<string, ModelInstructions> | undefined} told what the models got beside the conversation
  * @property {NamedCall[]} tools
  * @property {string | undefined} retryOf
- * @property {Outline | undefined} outline
+ * @property {Outline | undefined} outline the times of the run's epochs and events, once they are loaded
  * @property {number} now the time of the shown moment
  * @property {string} find shows only steps with this text
  * @property {string | null} picked the name of the step that is open
  * @property {(name: string | null) => void} pick
- * @property {(step: Step, label: (name: string) => string) => Drawn} retry
+ * @property {(step: Step, label: (name: string) => string) => Drawn} retry draws the button "Retry from here". `label`
+ *   turns the stored name of a step into one for people
  */
 
-/** How many steps are shown at first, and how many each click adds. Deeper steps are not indented further. */
+/** How many steps are shown at first, and how many each click adds. */
 const pageSize = 200;
+/** Steps that are nested deeper than this are not indented further. */
 const maxIndent = 6;
 
 export class StepTree {
@@ -90,7 +92,8 @@ export class StepTree {
 }
 
 /**
- * Flattens the tree to the steps that contain the text to find, and the steps around them.
+ * Flattens the tree to the steps that contain the text to find, and their ancestors. Each item is a Branch: a step with
+ * its depth and its children.
  * @param {StepTreeProps} props
  * @param {(step: Step) => string} nameOf
  */
@@ -117,6 +120,7 @@ function matchingBranches({ steps, find, told }, nameOf) {
  */
 function itemDrawer(props, nameOf) {
   const { steps, tools, outline, now, picked } = props;
+  // The width is 100, so that positions are percentages.
   const scale = outline?.activity.length ? new Scale(outline.activity, now, 100) : undefined;
   const calls = new Map(tools.map((call) => [call.toolCallId, call]));
   const label = (/** @type {string} */ name) => {

@@ -1,4 +1,7 @@
 // What can end a run, and what has stopped it: its timeout, its caller, or an expired interrupt.
+//
+// A "child" is a run that another run, its "caller", has created. A "deferred" child waits for the end of its caller,
+// for example to clean up. It runs only if the caller ends with one of the statuses in `deferOn`.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { counting, dateAndTime, roundDuration } from "../text/format.js";
 import { either } from "../wait-status.js";
@@ -24,6 +27,8 @@ export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, calle
 }
 
 /**
+ * Says why a deferred child has ended without running. If its caller has ended with a status for which the child should
+ * run, something else has stopped the child.
  * @param {string[]} deferOn the endings of the caller for which the run was deferred
  * @param {string} callerStatus
  */

@@ -11,8 +11,8 @@ import { isRunning, outcome, took } from "./tool-call.js";
 const maxCalls = 100;
 
 /**
- * @param {Moment} moment
- * @param {string} find
+ * @param {Moment} moment the run as it was at the shown offset
+ * @param {string} find shows only calls with this text
  * @param {number} now the time of the shown moment
  */
 export function toolsPanel({ tools, run }, find, now) {
@@ -25,12 +25,12 @@ export function toolsPanel({ tools, run }, find, now) {
   const longest = Math.max(1, ...visibleCalls.map((t) => took(t, run, now) ?? 0));
   /** @param {Moment["tools"][number]} call */
   const callRow = (call) => {
-    const lastOffsetAfter = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
+    const offsetAfterCall = (call.resultOffset ?? call.endedOffset ?? call.startedOffset) + 1;
     return html`<tr data-tool-call-id=${call.toolCallId} data-status=${outcome(call)}>
-      <td><a class="name" href="?at=${lastOffsetAfter}" title="Show the run at this moment">${call.name}</a><span
+      <td><a class="name" href="?at=${offsetAfterCall}" title="Show the run at this moment">${call.name}</a><span
         class="below">${call.arguments}</span></td>
       <td class="status">${outcome(call)}</td>
-      <td class="number">${time(took(call, run, now), isRunning(call, run), longest)}</td>
+      <td class="number">${durationWithBar(took(call, run, now), isRunning(call, run), longest)}</td>
       <td class="number dim">${clock(call.startedAt)}</td></tr>`;
   };
   const limitNote =
@@ -46,11 +46,12 @@ export function toolsPanel({ tools, run }, find, now) {
 }
 
 /**
+ * The duration of a call, with a bar that compares it with the longest one.
  * @param {number | undefined} ms
  * @param {boolean} running
  * @param {number} longest
  */
-const time = (ms, running, longest) =>
+const durationWithBar = (ms, running, longest) =>
   ms === undefined
     ? "–"
     : html`${running ? counting(ms) : duration(ms)}

@@ -1,5 +1,5 @@
 // Draws the layers of the timeline as SVG: epochs, silences, events, messages, steps, tool calls and the axis.
-// timeline.js adds the mark of the shown moment.
+// timeline.js adds the line that marks the shown offset.
 import { nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { clock, count, duration, epochColour, roughly, shortened } from "../text/format.js";
 import { awaited } from "../wait-status.js";
@@ -11,20 +11,21 @@ import { drawAxis } from "./timeline-axis.js";
 /** @import { Call, NamedCall, Step } from "../types.d.ts" */
 /** @import { Outline } from "./timeline-data.js" */
 
-/** Rows, in pixels from the top: the epochs' names, the number of events, the messages, the steps and tool calls. */
+// The rows, in pixels from the top: the epochs' names, the number of events, the messages, the steps and tool calls.
 const epochLabelY = 14;
-const events = { y: 20, height: 28 };
+const eventRow = { y: 20, height: 28 };
 const messageRow = { y: 52, height: 7 };
-const calls = { y: 66, height: 16, row: 20 };
+/** Steps and tool calls can need several rows. `height` is that of a bar, and `row` the distance between two rows. */
+const callRows = { y: 66, height: 16, row: 20 };
 export const axisHeight = 18;
 
 /**
- * @param {Outline} outline
+ * @param {Outline} outline the times of the run's epochs, messages and bursts of events (`activity`)
  * @param {Call[]} tools
  * @param {Step[]} steps
- * @param {NamedCall[]} earlierCalls
- * @param {number} until
- * @param {number} width
+ * @param {NamedCall[]} earlierCalls the tool calls of earlier runs, from which steps get their names
+ * @param {number} until the time at the right edge
+ * @param {number} width in pixels
  */
 export function drawPicture(outline, tools, steps, earlierCalls, until, width) {
   const scale = new Scale(outline.activity, until, width);
@@ -35,8 +36,8 @@ export function drawPicture(outline, tools, steps, earlierCalls, until, width) {
     scale,
     until,
   );
-  const top = calls.y + stepRows.length * calls.row;
-  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axisHeight;
+  const top = callRows.y + stepRows.length * callRows.row;
+  const height = callRows.y + Math.max(1, stepRows.length + rows.length) * callRows.row + axisHeight;
   const floor = height - axisHeight;
   const drawing = svg`
     <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path
@@ -45,8 +46,8 @@ export function drawPicture(outline, tools, steps, earlierCalls, until, width) {
     ${scale.silences.map((s) => silenceBand(s, outline.waitDuring(s), floor))}
     <path class="events" d=${eventColumns(outline, scale)}/>
     ${messageBars(outline, scale)}
-    ${drawSteps(stepRows, [...earlierCalls, ...tools], scale, calls)}
-    ${drawCalls(rows, { ...calls, y: top })}
+    ${drawSteps(stepRows, [...earlierCalls, ...tools], scale, callRows)}
+    ${drawCalls(rows, { ...callRows, y: top })}
     ${drawAxis(scale, height - 4)}`;
   return { scale, height, drawing, words: describe(outline, steps, tools, scale) };
 }
@@ -96,7 +97,7 @@ function messageBars(outline, scale) {
 }
 
 /**
- * A time without events.
+ * Draws a time without events. It has a label only if it is wide enough for one.
  * @param {import("./timeline-scale.js").Period} s
  * @param {string | undefined} waitsFor
  * @param {number} floor
@@ -115,8 +116,8 @@ function silenceBand(s, waitsFor, floor) {
 }
 
 /**
- * The width that each epoch worked in. Its first step can begin before its first event. Epoch 0 is a run without a
- * lease.
+ * Returns the left edge and the width of each epoch's band. A band begins with the epoch's first event or its first
+ * attempt of a step, whichever is earlier, and ends at the next band. Epoch 0 means "no lease", and gets no band.
  * @param {Outline} outline
  * @param {Step[]} steps
  * @param {Scale} scale
@@ -132,13 +133,14 @@ function epochExtents(outline, steps, scale) {
 }
 
 /**
- * One column for every four pixels, as high as the root of its number of events.
+ * Returns the SVG path of a histogram of the events. The events of a burst are spread evenly over the columns that it
+ * covers. A column's height follows the square root of its count, so that small counts stay visible.
  * @param {Outline} outline
  * @param {Scale} scale
  */
 function eventColumns(outline, scale) {
-  const wide = 4;
-  const counts = new Float64Array(Math.ceil(scale.width / wide));
+  const columnWidth = 4;
+  const counts = new Float64Array(Math.ceil(scale.width / columnWidth));
   outline.activity.forEach((a, i) => {
     const n = (outline.activity[i + 1]?.startedOffset ?? outline.tail) - a.startedOffset;
     const from = column(scale.x(a.startedAt));
@@ -146,13 +148,13 @@ function eventColumns(outline, scale) {
     for (let c = from; c <= to; c++) counts[c] += n / (to - from + 1);
   });
   function column(/** @type {number} */ x) {
-    return Math.min(counts.length - 1, Math.floor(x / wide));
+    return Math.min(counts.length - 1, Math.floor(x / columnWidth));
   }
   const most = Math.max(...counts);
-  const bottom = events.y + events.height;
+  const bottom = eventRow.y + eventRow.height;
   const strokes = [...counts].map((n, c) => {
-    const height = Math.max(2, events.height * Math.sqrt(n / most)).toFixed(1);
-    return n > 0 ? `M${c * wide + 1.5} ${bottom}v${-height}` : "";
+    const height = Math.max(2, eventRow.height * Math.sqrt(n / most)).toFixed(1);
+    return n > 0 ? `M${c * columnWidth + 1.5} ${bottom}v${-height}` : "";
   });
   return strokes.join("");
 }

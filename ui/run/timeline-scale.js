@@ -3,13 +3,14 @@
 
 /** @typedef {{from: number, to: number, x: number, width: number, silent: boolean}} Period a part of the scale */
 
-/** A silence is at least this long, in ms, and at least this part of the whole time. */
-const shortest = 1500;
-const smallest = 0.04;
+/** A time without events is a silence if it lasts at least this many ms, and at least this share of the whole time. */
+const minSilenceMs = 1500;
+const minSilenceShare = 0.04;
 
 export class Scale {
   /**
-   * @param {{startedAt: number, lastAt: number}[]} activity in order
+   * @param {{startedAt: number, lastAt: number}[]} activity the bursts of events, in order. Each has the times of its
+   *   first and its last event
    * @param {number} until the end of the scale, if that is after the last event
    * @param {number} width in pixels
    */
@@ -17,18 +18,21 @@ export class Scale {
     this.width = width;
     this.from = activity[0].startedAt;
     this.to = Math.max(until, activity.at(-1)?.lastAt ?? 0);
-    const total = this.to - this.from || 1;
+    const totalMs = this.to - this.from || 1;
     /** @type {{from: number, to: number}[]} */
     const silences = [];
     activity.forEach((a, i) => {
       const next = activity[i + 1]?.startedAt ?? this.to;
-      if (next - a.lastAt >= Math.max(shortest, smallest * total)) silences.push({ from: a.lastAt, to: next });
+      if (next - a.lastAt >= Math.max(minSilenceMs, minSilenceShare * totalMs))
+        silences.push({ from: a.lastAt, to: next });
     });
-    const silent = silences.reduce((sum, s) => sum + s.to - s.from, 0);
-    const busy = total - silent || 1;
-    // Longer silences are wider, but not in proportion. Together they get at most this part of the width.
-    const part = Math.min(silent / total, busy > 2000 ? 0.35 : 0.6);
-    const roots = silences.reduce((sum, s) => sum + Math.sqrt(s.to - s.from), 0);
+    const silentMs = silences.reduce((sum, s) => sum + s.to - s.from, 0);
+    const busyMs = totalMs - silentMs || 1;
+    // Together, the silences get their share of the time as their share of the width, but at most 35 %. If the run was
+    // busy for only two seconds or less, they get at most 60 %.
+    const silentShare = Math.min(silentMs / totalMs, busyMs > 2000 ? 0.35 : 0.6);
+    // They divide that width by the square roots of their durations: a silence four times as long is twice as wide.
+    const sumOfRoots = silences.reduce((sum, s) => sum + Math.sqrt(s.to - s.from), 0);
     /** @type {Period[]} */
     this.periods = [];
     let time = this.from;
@@ -39,8 +43,8 @@ export class Scale {
       x += w;
     };
     for (const s of silences) {
-      add(s.from, ((1 - part) * width * (s.from - time)) / busy, false);
-      add(s.to, (part * width * Math.sqrt(s.to - s.from)) / roots, true);
+      add(s.from, ((1 - silentShare) * width * (s.from - time)) / busyMs, false);
+      add(s.to, (silentShare * width * Math.sqrt(s.to - s.from)) / sumOfRoots, true);
     }
     add(this.to, Math.max(0, width - x), false);
   }

@@ -8,15 +8,15 @@ import { axisHeight, drawPicture } from "./timeline-picture.js";
 
 /**
  * @typedef {object} TimelineProps
- * @property {Outline} outline
+ * @property {Outline} outline the times of the run's epochs, events and messages
  * @property {Call[]} tools
  * @property {Step[]} steps
- * @property {NamedCall[] | undefined} earlierCalls
+ * @property {NamedCall[] | undefined} earlierCalls the tool calls of earlier runs, from which steps get their names
  * @property {number} width in pixels
- * @property {number} offset the shown moment
+ * @property {number} offset the shown moment: the view shows the run as it was after this many events
  * @property {boolean} live the shown moment is the present one
  * @property {boolean} open the run has not ended
- * @property {(offset: number) => void} go
+ * @property {(offset: number) => void} go shows the run at another offset
  * @property {(name: string) => void} openStep
  */
 
@@ -31,7 +31,7 @@ export function timeline(props) {
   const { outline, width, live, go, openStep } = props;
   if (outline.activity.length === 0) return html`<div class="timeline empty">No event yet.</div>`;
   const { scale, height, drawing, words } = cachedPicture(props);
-  const head = playheadX(props, scale);
+  const markX = playheadX(props, scale);
   const pick = (/** @type {MouseEvent} */ e) => {
     const step = /** @type {Element} */ (e.target).closest("[data-step]")?.getAttribute("data-step");
     if (step) return openStep(step);
@@ -41,11 +41,12 @@ export function timeline(props) {
   return html`<svg class="timeline" role="img" aria-label="Timeline: ${words}" width=${width} height=${height}
     viewBox="0 0 ${width} ${height}"
       data-epochs=${outline.epochs.length} data-silences=${scale.silences.length} @click=${pick}>
-    ${drawing}<path class="playhead" data-live=${String(live)} d="M${head} 0V${height - axisHeight + 2}"/></svg>`;
+    ${drawing}<path class="playhead" data-live=${String(live)} d="M${markX} 0V${height - axisHeight + 2}"/></svg>`;
 }
 
 /** @param {TimelineProps} props */
 function cachedPicture({ outline, tools, steps, earlierCalls, width, open }) {
+  // The timeline of an open run ends now, in whole seconds, so that the clock changes the picture only once a second.
   const until = open ? Math.floor(Date.now() / 1000) * 1000 : outline.to;
   const key = [outline.tail, until, width, earlierCalls?.length, ...outline.epochs.map((e) => e.holder)].join();
   const isSame = last.key === key && last.outline === outline && last.tools === tools && last.steps === steps;

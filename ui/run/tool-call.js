@@ -28,6 +28,7 @@ export const outcome = (call) => (call.failed && call.status === "completed" ? "
  * @param {number} now
  */
 export function took(call, run, now) {
+  // An imported run was written to the log all at once, so only the timestamps in its events give the duration.
   if (importOf(run)) return call.recordedMs;
   return call.resultAt || isRunning(call, run) ? Math.max(0, (call.resultAt ?? now) - call.startedAt) : undefined;
 }
@@ -53,7 +54,8 @@ const labels = {
 };
 
 /**
- * The label of a call. "called" and "streaming" get here only if their run has ended.
+ * The label of a call. "called" and "streaming" get here only if their run has ended. "asked" means that the call was
+ * pending, and its interrupt is closed now.
  * @param {CallStatus} status
  */
 function label(status) {
@@ -70,7 +72,8 @@ function label(status) {
  * @param {Message | undefined} result
  * @param {Run} run
  * @param {number} now
- * @param {CallStatus} [decided] what the interrupts and the other runs say about the call
+ * @param {CallStatus} [decided] the status that follows from interrupts and other runs, which the history of this run
+ *   does not know. For example, a person has denied the call
  */
 export function toolCall(call, historyEntry, result, run, now, decided) {
   const args = call.function.arguments ?? "";
@@ -89,17 +92,18 @@ export function toolCall(call, historyEntry, result, run, now, decided) {
 }
 
 /**
- * Returns the status for the label of a call, and the one for `data-status`. In the label, the interrupts take
- * precedence over the history. In the attribute, only a denial does.
+ * Returns the status for the label of a call, and the one for `data-status`. They can differ: a call that is "pending"
+ * in the history and has an open interrupt gets the label "approval", but its attribute stays "pending". Only a denial
+ * replaces the history's status in both.
  * @param {Call | undefined} historyEntry
  * @param {Message | undefined} result
  * @param {CallStatus | undefined} decided
  */
 function statusesOf(historyEntry, result, decided) {
   const ofResult = result && statusOfResult(result);
-  const stored = historyEntry ? outcome(historyEntry) : (decided ?? ofResult ?? "unfinished");
-  const labelStatus = decided ?? (ofResult === "denied" ? ofResult : stored);
-  return { labelStatus, markupStatus: labelStatus === "denied" ? labelStatus : stored };
+  const historyStatus = historyEntry ? outcome(historyEntry) : (decided ?? ofResult ?? "unfinished");
+  const labelStatus = decided ?? (ofResult === "denied" ? ofResult : historyStatus);
+  return { labelStatus, markupStatus: labelStatus === "denied" ? labelStatus : historyStatus };
 }
 
 /** @param {number | undefined} ms how long the call has been running, if that is known */

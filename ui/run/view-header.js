@@ -1,4 +1,7 @@
 // The top of the run view: the bar with the id and the buttons of a run, and the lines with its origin and its facts.
+//
+// The view can show the run as it was at an earlier offset, `view.at`, which is null for the present. That state is the
+// shown "moment". `view.run` is always the run as it was last read, without an offset.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy-button.js";
 import { downloadMarkdown } from "../markdown-download.js";
@@ -30,6 +33,7 @@ export function headerBar(view, run, tab) {
       : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}"
         title="The thread of this run">${run.threadId}</a>`;
   const canCancel = !view.run.ended && !run.ended && may("create", view.run);
+  // What a run waits for is only shown for the present.
   return html`<div class="bar">
       <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
       ${threadLink}
@@ -50,6 +54,7 @@ export function headerBar(view, run, tab) {
 function apiPath(view, tab) {
   const path = runPath(view.id) + (tab === "run" ? "" : `/${tab}`);
   if (view.at === null || tab === "steps") return path;
+  // The moment has `at` events, so this list begins with its last one.
   if (tab === "events") return path + `?from=${Math.max(0, view.at - 1)}`;
   return path + `?at=${view.at}`;
 }
@@ -104,11 +109,12 @@ export function facts(view, steps) {
   const { run, moment } = view;
   const { createdBy, usage, metadata } = run;
   const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
+  // `want("")` starts the request the first time, and returns undefined until the response is there.
   const hasChildren = view.at === null && (view.data.children.want("")?.runs.length ?? 0) > 0;
-  const all = hasChildren ? tokensInWords([view.data.familyTokens.want("")]) : "";
+  const familyTokens = hasChildren ? tokensInWords([view.data.familyTokens.want("")]) : "";
   const creator = createdBy ? html`<p>Created by <b>${whoIs(createdBy)}</b></p>` : nothing;
   const ownTokens = tokens ? html`<p>${tokens}</p>` : nothing;
-  const totalTokens = all ? html`<p data-with-children>With children: ${all}</p>` : nothing;
+  const totalTokens = familyTokens ? html`<p data-with-children>With children: ${familyTokens}</p>` : nothing;
   return html`<div
     class="facts">${creator}${jobFacts(run)}${endingFacts(run)}${ownTokens}${totalTokens}${metadataChips(metadata, "/ui/runs")}</div>`;
 }

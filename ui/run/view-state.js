@@ -1,5 +1,9 @@
 // The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
 // navigation. view-markup.js has the markup.
+//
+// A "moment" is the run with its messages and tool calls at one offset. Much of the data is held in LatestRequest
+// objects. Their `want(key)` returns the last loaded `value`, and starts a load if that value belongs to another `key`.
+// So reading a getter such as `moment` or `steps` can send a request, after which the view is drawn again.
 import { get, getExact, Problem, runPath } from "../api/request.js";
 import { LatestRequest, paced } from "../api/latest-request.js";
 import { InterruptCards } from "../interrupts/cards.js";
@@ -86,6 +90,7 @@ export class RunView {
       frame.draw,
       logOnly,
     );
+    // Steps that are loaded already need no second request.
     if (steps) Object.assign(this.#steps, { value: steps, key: this.#stepsVersion });
     // If this fails, the steps show the ids of their calls instead of the names.
     this.#earlierCalls = new LatestRequest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
@@ -94,13 +99,15 @@ export class RunView {
     this.cards = new InterruptCards(frame, () => this.data.interrupts.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
     this.#linkedMessageId = frame.query.get("message");
+    /** Loads the chosen moment. Its key is "OFFSET MAX_MESSAGES". */
     this.past = new LatestRequest(
       (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)),
       frame.draw,
       frame.fail,
     );
     this.past.value = moment;
-    // The present moment still grows, so it must not be cached as a past moment.
+    // The first moment can be shown at once. If it is the present one, it still grows, so it gets no key, under which
+    // it would be cached as a past moment.
     if (at !== null) this.past.key = `${moment.offset} ${this.#maxMessages}`;
     this.data = new OnDemandData(frame, run);
     this.events = new EventList(frame, this.id);
@@ -140,7 +147,8 @@ export class RunView {
       document.querySelector(".steps li:has(.details)")?.scrollIntoView({ block: "nearest" });
       this.#scrollsToStep = false;
     }
-    // The timeline and the notes between messages still move the text.
+    // The scrolling waits for `live`. Until then, the timeline and the notes between messages are missing, and they
+    // move the text when they appear.
     if (this.#linkedMessageId === null || !this.live) return;
     if (reveal(this.#linkedMessageId, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
     else this.frame.notice("This run no longer shows the message that the link names.");
@@ -151,7 +159,7 @@ export class RunView {
     return this.live?.moment.offset ?? this.run.tail;
   }
 
-  /** The chosen offset. While it loads, moment is still another one. */
+  /** The chosen offset. Until its data is loaded, `moment` returns the moment that was shown before. */
   get offset() {
     return this.at ?? this.tail;
   }
@@ -208,7 +216,7 @@ export class RunView {
     const [{ outline }, times] = await Promise.all([get(`${path}/outline?at=${tail}`), recordedTimes(this.run)]);
     this.times = times;
     this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
-    this.outline.name(this.run);
+    this.outline.name(this.run); // gives each epoch the name of its host
     this.live = new LiveState(
       this.frame,
       this.id,
@@ -220,7 +228,7 @@ export class RunView {
     if (this.run.ended) return;
     const poll = () => {
       this.#poll().catch(() => {
-        /* the stream says that it reconnects */
+        /* the next poll tries again, and the event stream already shows a lost connection */
       });
     };
     const timer = setInterval(poll, runPollMs);
@@ -250,7 +258,7 @@ export class RunView {
   /**
    * Shows the run at an offset, or its end.
    * @param {number | null} offset
-   * @param {boolean} [link] the browser's back button returns from there
+   * @param {boolean} [link] adds an entry to the browser's history, so that the back button undoes this move
    */
   go(offset, link) {
     this.at = offset === null || offset >= this.tail ? null : Math.max(0, offset);
@@ -259,7 +267,10 @@ export class RunView {
     this.frame.draw();
   }
 
-  /** @param {1 | -1} step */
+  /**
+   * Goes to the next or the previous event that is neither a delta nor a step record.
+   * @param {1 | -1} step
+   */
   async #beyondDeltas(step) {
     try {
       this.go(await this.events.pages.beyondDeltas(this.offset, step, this.tail));

@@ -1,5 +1,8 @@
 // The filters that the lists, a search and the statistics share. The web UI's query has those of the API, and "last"
-// for a period that ends now.
+// for a period that ends now, as in `?last=7d`.
+//
+// Older nodes lack some filters. A cluster's "level" is the version of the rules that all its nodes use. A cluster is
+// "upgraded" if its level is high enough for the filters by agent, time and metadata on every route.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../api/permissions.js";
 import { dateAndTime, duration } from "../text/format.js";
@@ -21,20 +24,21 @@ const metadata = "metadata.";
 const shared = { agent: "agent", since: "since", until: "until" };
 
 /**
- * The filters that need a newer cluster.
+ * The filters that need more than an upgraded cluster, with the level that each needs.
  * @type {{[name: string]: number | undefined}}
  */
 const levels = { threadPrefix: changesLevel, minDurationMs: lifetimesLevel };
 
-/** If the query has one of these filters, child runs are listed by default. */
-const reachChildren = ["callerRunId", "threadId", "agent", "wait", "holder"];
+/** The list of runs hides child runs by default, unless the query has one of these filters. */
+const filtersThatShowChildren = ["callerRunId", "threadId", "agent", "wait", "holder"];
 
 /**
- * @typedef {object} Route the filters of a route that work in every cluster
- * @property {{[name: string]: string}} labels those that are shown with a button that removes them
- * @property {string[]} [controlled] those for which the view has its own controls
- * @property {boolean} [hidesChildren] unless the user asks for them, or they have failed
- * @property {string} usual the period of the API if a request names none
+ * @typedef {object} Route describes the filters of the API route that a view reads
+ * @property {{[name: string]: string}} labels the words for the filters that are shown as chips. A chip has a button
+ *   that removes its filter
+ * @property {string[]} [controlled] the filters for which the view has its own controls
+ * @property {boolean} [hidesChildren] child runs are hidden, unless the user asks for them or they have failed
+ * @property {string} usual the period that the API uses if a request names none, as a key of `periods`
  */
 
 /** The filters by the thread of a run. */
@@ -78,7 +82,7 @@ export class Filters {
     this.changed = changed;
   }
 
-  /** The chosen period, or "" if the query has a time of its own. */
+  /** The chosen period as a key of `periods`, or "" if the query has a fixed time in `since`. */
   get last() {
     const last = this.query.get("last") ?? "";
     if (this.query.get("since")) return "";
@@ -104,8 +108,8 @@ export class Filters {
     return isUpgraded() || Object.hasOwn(this.labels, name) || this.controlled.includes(name);
   }
 
-  /** The filters that the query names. Metadata can be an empty text. */
-  #named() {
+  /** The filters that are set in the query, as [name, value]. An empty value counts only for metadata. */
+  #filtersInQuery() {
     return [...this.query].filter(
       ([name, value]) => name.startsWith(metadata) || (value && (this.#label(name) || this.controlled.includes(name))),
     );
@@ -114,9 +118,10 @@ export class Filters {
   /** The query for a request that is sent now. */
   forRequest() {
     const { last } = this;
-    const query = new URLSearchParams(this.#named().filter(([name]) => this.#works(name)));
+    const query = new URLSearchParams(this.#filtersInQuery().filter(([name]) => this.#works(name)));
     if (last && last !== this.usual && this.#works("since"))
       query.set("since", String(Math.max(0, Date.now() - periods[last].ms)));
+    // With children=failed, the API lists a child only if it has failed or is lost.
     if (this.hidesChildren && !this.#showsChildren) query.set("children", "failed");
     return query;
   }
@@ -124,7 +129,7 @@ export class Filters {
   get #showsChildren() {
     return this.query.has("children")
       ? this.query.get("children") === "all"
-      : reachChildren.some((name) => this.query.has(name));
+      : filtersThatShowChildren.some((name) => this.query.has(name));
   }
 
   /** The button that shows all children. */
@@ -141,7 +146,7 @@ export class Filters {
    */
   forLink(more) {
     return new URLSearchParams({
-      ...Object.fromEntries(this.#named()),
+      ...Object.fromEntries(this.#filtersInQuery()),
       ...(this.last && { last: this.last }),
       ...more,
     });
@@ -200,9 +205,9 @@ export class Filters {
     return html`<button aria-expanded=${String(this.#adding)} @click=${toggleForm}>More filters</button>`;
   }
 
-  /** Names the other filters, each with a button that removes it. */
+  /** Draws the filters without a control of their own: their chips, their form, and warnings for unsupported ones. */
   others() {
-    const named = this.#named().filter(([name]) => !this.controlled.includes(name));
+    const named = this.#filtersInQuery().filter(([name]) => !this.controlled.includes(name));
     const working = named.filter(([name]) => this.#works(name));
     const ignored = [
       ...named.map(([name]) => name).filter((name) => !this.#works(name)),

@@ -19,6 +19,7 @@ class Search {
   /** @type {Hit[]} */
   hits = [];
   scannedRuns = 0;
+  /** How many runs were left out, because their events could not be read from the archive. */
   archivedRuns = 0;
   /** Whether runs remain. */
   more = true;
@@ -89,7 +90,9 @@ export function open(frame) {
     search = new Search(frame, new URLSearchParams([["q", q], ...filters.forRequest()]));
     search.continue();
   };
+  // Without a chosen period, the API searches all runs.
   const filters = new Filters(frame.query, { labels: ofEvents, usual: "all" }, begin);
+  // The text can also be the id of a run or a thread. `want(q)` looks it up, and returns the links once it has them.
   const byId = new LatestRequest(linksTo, frame.draw, frame.fail);
   begin();
   frame.show(`${q} · Search`, () => {
@@ -110,7 +113,7 @@ export function open(frame) {
     ${filters.others()}${byId.want(q)}
     <p class="dim" role="status">${progress(search)}</p>
     ${archiveNote}
-    ${byRun(search.hits).map((hits) => run(hits, q, words))}
+    ${byRun(search.hits).map((hits) => hitsOfRun(hits, q, words))}
     ${search.hits.length > 0 || search.more ? nothing : html`<p class="empty">No message was found. ${rules}</p>`}
     ${search.problem ? html`<p class="bad" role="alert">The search has stopped: ${search.problem}</p>` : nothing}
     ${moreButton}</section>`;
@@ -146,11 +149,12 @@ function byRun(hits) {
 }
 
 /**
+ * Draws the hits of one run.
  * @param {Hit[]} hits of one run
  * @param {string} q
  * @param {string[]} words
  */
-function run(hits, q, words) {
+function hitsOfRun(hits, q, words) {
   const { runId, threadId } = hits[0];
   const path = `/ui/runs/${encodeURIComponent(runId)}`;
   const threadLink =

@@ -5,7 +5,7 @@ import { html } from "../libraries/lit-html/lit-html.js";
 export function searchBox(query) {
   /** @param {SubmitEvent} e */
   const submit = (e) => {
-    e.preventDefault(); // the web UI's policy lets no form send a request
+    e.preventDefault(); // the web UI's Content-Security-Policy lets no form send a request
     const next = new URLSearchParams(query);
     next.set("q", String(new FormData(/** @type {HTMLFormElement} */ (e.target)).get("q")).trim());
     location.assign(`/ui/search?${next}`);
@@ -22,6 +22,7 @@ export const listenForSlash = () =>
     const target = /** @type {Element} */ (e.target);
     if (target.matches("input:not([type=range]), textarea, dialog *")) return;
     e.preventDefault();
+    // Only the run view has ".heads", the row above its columns.
     const box = document.querySelector(".heads input") ?? document.querySelector("[role=search] input");
     /** @type {HTMLElement | null} */ (box)?.focus();
   });

@@ -18,21 +18,22 @@ export async function open(frame) {
   /** @type {Stats} */
   let stats;
   let path = "";
-  let requests = 0;
+  let newestRequest = 0;
   let busy = false;
   const load = async () => {
     const query = filters.forRequest();
-    const request = ++requests;
+    const request = ++newestRequest;
     path = `/v1/stats${query.size > 0 ? `?${query}` : ""}`;
     busy = true;
     frame.draw();
     const response = await get(path);
-    if (request !== requests) return; // somebody has changed the filters
+    if (request !== newestRequest) return; // somebody has changed the filters
     stats = response;
     busy = false;
     frame.draw();
   };
   const again = () => load().catch(frame.fail);
+  // Without a chosen period, the API counts the last 24 hours.
   const filters = new Filters(frame.query, { labels: ofEvents, usual: "24h" }, again);
   const tools = new ToolTable(frame, filters);
   await load();
@@ -96,7 +97,8 @@ function totals({ runs, tools, usage }) {
 }
 
 /**
- * An open run without a host has the status `running`, but it does not work.
+ * Draws the bar that divides the runs by status. The API counts an open run without a host as `running`. Such a run
+ * does not work, so the bar shows it as "queued".
  * @param {Stats} stats
  */
 function statuses(stats) {

@@ -14,7 +14,7 @@ const maxRuns = 500;
 const metadataIn = (query) => new URLSearchParams([...query].filter(([name]) => name.startsWith("metadata.")));
 
 /**
- * The link in a list of runs.
+ * In a list of runs that is filtered by metadata, the link to the list of threads with the same metadata.
  * @param {URLSearchParams} query
  */
 export const toThreads = (query) =>
@@ -29,6 +29,7 @@ export const toThreads = (query) =>
  */
 export async function runsWithMetadata(query) {
   if (metadataIn(query).size === 0) return [];
+  // In a list of threads, `prefix` is about thread ids. In a list of runs, that filter is called `threadPrefix`.
   const filters = [...query].map(([name, value]) => [name === "prefix" ? "threadPrefix" : name, value]);
   const runQuery = new URLSearchParams([...filters, ["summary", "true"], ["limit", String(maxRuns)]]);
   const { runs } = await get(`/v1/runs?${runQuery}`);

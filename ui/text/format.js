@@ -111,14 +111,15 @@ export const count = (n, thing, things = thing + "s") => `${number(n)} ${n === 1
 export const pill = (status) => html`<span class="pill" data-status=${status}>${status}</span>`;
 
 /**
- * The number of an epoch, in the colour that the timeline gives it. Only the last nine digits count leases.
+ * The number of an epoch, in the colour that the timeline gives it. It shows only the last nine digits, which count the
+ * run's leases. Higher digits change after a restore, or when the cluster lets ids be used again.
  * @param {number} epoch
  */
 export const epochMark = (epoch) =>
   html`<span class="epoch" data-colour=${epochColour(epoch)} title="epoch ${epoch}">${epoch % 1e9}</span>`;
 
 /**
- * There are five colours for epochs.
+ * Returns one of five colours, from 0 to 4. Epoch 1 gets the colour 0.
  * @param {number} epoch
  */
 export const epochColour = (epoch) => (epoch + 4) % 5;

@@ -1,5 +1,5 @@
-// Turns the content of a message into plain text. The content can be a text, a list of parts, or the JSON of an
-// activity.
+// Turns the content of a message into plain text. The content can be a text or a list of parts. In a message with the
+// role "activity", it is a JSON object.
 import { bytes } from "./format.js";
 
 /** @import { Message } from "../types.d.ts" */
@@ -18,8 +18,8 @@ export function contentText(content) {
 }
 
 /**
- * A replacer for JSON.stringify that hides data URLs. The activity message of a generated file has all its bytes in
- * one.
+ * A replacer for JSON.stringify that shows the size of a data URL instead of the URL. The activity message of a
+ * generated file has the whole file in such a URL. In base64, four characters are three bytes.
  * @param {string} name
  * @param {unknown} value
  */
