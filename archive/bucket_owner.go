@@ -22,6 +22,8 @@ import (
 // to the Raft log, and then writes that token to the folder's owner object. A cluster that finds a token that it has not committed
 // (fsm.ArchiveState.Knows) knows that there is another cluster. That is a conflict, and the cluster stops writing. An operator can
 // end the conflict with a take-over, which deletes the other cluster's backup.
+//
+// The folder has packs (objects with the events of ended runs), their tables, and the continuous backup, which a shipper uploads.
 
 var (
 	// errConflict means that the folder may belong to another cluster. Only an operator can decide this.
@@ -70,7 +72,7 @@ func readOwner(ctx context.Context, folder bucket.Store) ([]byte, error) {
 	return object, err
 }
 
-// claim makes this leader the owner of the folder, and finds the index where shipper continues.
+// claim makes this leader the owner of the folder, and finds the log index at which shipper continues the backup.
 func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
 	return l.owner.lock.do(ctx, func() error {
 		found, err := readOwner(ctx, l.folder)
@@ -79,7 +81,7 @@ func (l *leader) claim(ctx context.Context, shipper *backup.Shipper) error {
 		if err == nil && found == nil {
 			var peers map[string]string
 			if peers, err = l.Log.Peers(); err == nil {
-				err = l.compareViews(nil, l.views(ctx, peers))
+				err = l.compareViews(nil, l.views(ctx, peers)) // nil: they must find no owner object either
 			}
 		}
 		if err != nil {
@@ -167,8 +169,8 @@ func (l *leader) takeOver(ctx context.Context, found []byte, shipper *backup.Shi
 	l.logger.Warn("taking over the archive: the other cluster's objects are deleted, and the backup begins again")
 	l.owner.takenFrom, l.owner.takingOver = found, true
 	later := slices.DeleteFunc(slices.Collect(maps.Keys(objects)), func(key string) bool {
-		term, ours := termOf(key)
-		return !ours || term <= l.term
+		term, isLeaderKey := termOf(key)
+		return !isLeaderKey || term <= l.term
 	})
 	if err := backup.Discard(ctx, l.folder); err != nil {
 		return err

@@ -14,8 +14,12 @@ import (
 	"github.com/runlog/runlog/fsm/index"
 )
 
-// A leader that dies can leave an uploaded pack that was never committed, or a committed pack without its tables. So the leader
-// compares a listing of the folder with the state, deletes the orphans, and writes what is missing.
+// A pack is an object with the events of ended runs, and its tables are Parquet files that describe these runs. Both are in the
+// cluster's folder of the bucket. A leader that dies can leave an uploaded pack that was never committed to the Raft log (an
+// orphan), or a committed pack without its tables. So the leader compares a listing of the folder with the state, deletes the
+// orphans, and writes what is missing.
+//
+// A session is the time in which a leader owns the folder. It embeds its leader.
 
 // parallelDeletes is how many objects are deleted at the same time.
 const parallelDeletes = 16
@@ -36,11 +40,11 @@ func (s *session) compareListing(ctx context.Context) error {
 		if err := s.mayWrite(ctx); err != nil {
 			return err
 		}
-		var unknown []string
-		if incomplete, unknown, err = s.compareWithState(ctx, objects); err != nil {
+		var orphans []string
+		if incomplete, orphans, err = s.compareWithState(ctx, objects); err != nil {
 			return err
 		}
-		return s.deleteAll(ctx, unknown)
+		return s.deleteAll(ctx, orphans)
 	})
 	if err != nil {
 		return err
@@ -49,7 +53,7 @@ func (s *session) compareListing(ctx context.Context) error {
 }
 
 // awaitProposedPacks waits until all packs that this leader has proposed are committed or never will be. Otherwise a pack could be
-// deleted as unknown, and be committed afterwards. The log keeps the order of proposals, so any later command is enough.
+// deleted as an orphan, and be committed afterwards. The log keeps the order of proposals, so any later command is enough.
 func (s *session) awaitProposedPacks(ctx context.Context) error {
 	if !s.packOutcomeUnknown.Load() {
 		return nil
@@ -78,7 +82,7 @@ func (l *leader) list(ctx context.Context) (map[string]int64, error) {
 // compareWithState compares the listed objects with the state. It marks packs as damaged if they are missing or have another
 // size, and queues the packs that lack their catalog (their file of the search index). It returns the packs that lack tables, and
 // the orphans, which can be deleted. An object of a later term is never an orphan, because this leader's state may not know it yet.
-func (s *session) compareWithState(ctx context.Context, objects map[string]int64) (incomplete []fsm.Pack, unknown []string, err error) {
+func (s *session) compareWithState(ctx context.Context, objects map[string]int64) (incomplete []fsm.Pack, orphans []string, err error) {
 	known := make(map[string]bool, len(objects))
 	err = s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		if s.inherited(&pack) {
@@ -109,12 +113,13 @@ func (s *session) compareWithState(ctx context.Context, objects map[string]int64
 		return nil
 	})
 	for key := range objects {
-		if term, ours := termOf(key); ours && term <= s.term && !known[key] {
-			unknown = append(unknown, key)
+		// isLeaderKey is false for a key that no leader writes. Such an object stays.
+		if term, isLeaderKey := termOf(key); isLeaderKey && term <= s.term && !known[key] {
+			orphans = append(orphans, key)
 		}
 	}
-	slices.Sort(unknown)
-	return incomplete, unknown, err
+	slices.Sort(orphans)
+	return incomplete, orphans, err
 }
 
 // completeTables writes the files of packs that are not among the objects. A pack with a problem does not keep the others

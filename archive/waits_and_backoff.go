@@ -45,17 +45,17 @@ func (n *node) awaitUntil(ctx context.Context, deadline time.Time, condition fun
 // age returns how long ago a time of the log was.
 func (n *node) age(t event.Time) time.Duration { return n.Now().Sub(time.UnixMilli(int64(t))) }
 
-// The longest pauses after a failure, as multiples of Config.ShipEvery. An operator ends each pause early by sending the archive's
-// setting again, with `runlog cluster archive`.
+// The longest pauses after a failure, as multiples of Config.ShipEvery, which is 1 s by default. An operator ends each pause
+// early by sending the archive's setting again, with `runlog cluster archive`.
 const (
-	maxCheckPause       = 60   // reading the owner object
-	maxPackPause        = 300  // writing or reading a pack
-	maxMaintenancePause = 1800 // work that lists the folder or reads the bucket's settings
+	maxCheckPause       = 60   // reading the owner object, which says which cluster may write to the folder
+	maxPackPause        = 300  // writing or reading a pack, which is an object with the events of ended runs
+	maxMaintenancePause = 1800 // work that lists the cluster's folder in the bucket, or reads the bucket's settings
 )
 
-// backoff returns the pauses for work that fails. most is one of the constants above.
-func (n *node) backoff(most time.Duration) *bucket.Backoff {
-	return &bucket.Backoff{First: n.ShipEvery, Most: most * n.ShipEvery}
+// backoff returns the pauses for work that fails. maxMultiple is one of the constants above, and so a plain number.
+func (n *node) backoff(maxMultiple time.Duration) *bucket.Backoff {
+	return &bucket.Backoff{First: n.ShipEvery, Most: maxMultiple * n.ShipEvery}
 }
 
 // pauseUntil waits until a time, or until an operator sends the archive's setting. SetAt is the log index of the last such command.

@@ -27,7 +27,7 @@ var (
 
 // appendStream is one open POST /v1/append. It is also the body of its request.
 type appendStream struct {
-	server uint32 // its index; set before the stream is ready
+	server uint32 // the server's index in servers.all; set before the stream is ready
 
 	mu           sync.Mutex
 	filled       sync.Cond // signalled when out has data or the stream is over
@@ -138,8 +138,8 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 	defer cancel(nil)
 	// When ctx ends, close the stream, which ends a Read that waits for lines. Otherwise Do could not return, because
 	// net/http waits for a Read of the body before it reports an error.
-	unbound := context.AfterFunc(ctx, func() { st.close(silentOr(ctx, ctx.Err())) })
-	defer unbound()
+	stopClosing := context.AfterFunc(ctx, func() { st.close(silentOr(ctx, ctx.Err())) })
+	defer stopClosing()
 	st.server = s.current.Load()
 	req, err := s.request(ctx, st.server, &call{
 		method: http.MethodPost, path: "/v1/append", header: http.Header{"Content-Type": {"application/x-ndjson"}, "Accept": {"application/x-ndjson"}},
@@ -149,6 +149,8 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 	}
 	req.Body, req.ContentLength = st, -1
 	st.ping()
+	// The watchdog limits the opening of the stream, including the probe, to Config.AttemptTimeout. If it has fired, silentOr
+	// replaces an error with errSilent.
 	watchdog := time.AfterFunc(s.attempt, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 	resp, err := s.http.Do(req)
@@ -183,7 +185,8 @@ const probeDelay = 120 * time.Millisecond
 
 // probe checks that no proxy buffers the stream. It sends pings until one comes back at most probeDelay later than a
 // single append would. The response to the first ping, which run has sent, is not timed: it has waited for the
-// connection. A line of length 1 has only the line break, so it is the response to a ping.
+// connection. A line of length 1 has only the line break, so it is the response to a ping. If all pings are late, the watchdog
+// of run ends the request, and so the loop.
 func (st *appendStream) probe(responses *bufio.Reader, singleLatency func() time.Duration) error {
 	if first, err := responses.ReadSlice('\n'); err != nil || len(first) != 1 {
 		return errors.Join(errUnsupported, err)
@@ -224,15 +227,16 @@ func (st *appendStream) watch(finished <-chan struct{}, timeout time.Duration, c
 		case <-tick.C:
 		}
 		st.mu.Lock()
-		waiting, idle, silent, stuck := len(st.waiting), time.Since(st.lastUsed), time.Since(st.lastReceived), time.Since(st.lastProgress)
+		waiting, idleFor := len(st.waiting), time.Since(st.lastUsed)
+		silentFor, stuckFor := time.Since(st.lastReceived), time.Since(st.lastProgress)
 		st.mu.Unlock()
 		switch {
-		case waiting == 0 && idle > streamIdle:
+		case waiting == 0 && idleFor > streamIdle:
 			st.finish()
-		case waiting > 0 && (silent > timeout || stuck > maxResponseWait):
+		case waiting > 0 && (silentFor > timeout || stuckFor > maxResponseWait):
 			// The server sends nothing at all, or it responds only to pings while the appends get no response.
 			cancel(errSilent)
-		case waiting > 0 && silent > timeout/4:
+		case waiting > 0 && silentFor > timeout/4:
 			// The appends may only be waiting for an election. A ping shows whether the server is alive.
 			st.ping()
 		}

@@ -14,7 +14,7 @@ import (
 // follower follows one stream of server-sent events and reconnects when a connection ends.
 type follower struct {
 	s *servers
-	// request makes the request for everything that has not been read yet.
+	// request makes the request for everything that has not been read yet. In this file, at is a server's index in s.all.
 	request func(ctx context.Context, at uint32) (*http.Request, error)
 	// read reads a connection to its end.
 	read func(*ssereader.Reader) (end, error)
@@ -55,6 +55,7 @@ func (f *follower) follow(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
+		// The last two arguments of final say that this is a read: it has changed nothing, and has no body.
 		case errors.As(err, new(finalError)), f.s.isUnreadable(failures, err), proxyStreak.final(f.s, err, false, 0):
 			// A retry cannot help: every server would reject the request, no node can read the archived run, or the
 			// addresses lead only to a proxy.
@@ -63,6 +64,7 @@ func (f *follower) follow(ctx context.Context) error {
 			// The server has served the stream, and the connection has ended later. The time limit begins again.
 			lastResponse, cause, untried = time.Now(), nil, len(f.s.all)
 		case untried <= 0 && time.Since(lastResponse) > f.s.retry:
+			// Each server had its attempt, and none has served the stream within Config.RetryFor.
 			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
 		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.position(), "server", f.s.all[at].Host, "error", err)
@@ -87,10 +89,12 @@ type finalError struct{ error }
 // Unwrap returns the wrapped error.
 func (e finalError) Unwrap() error { return e.error }
 
-// connect opens one connection and reads it to its end. alive is true if the server responded to the request.
+// connect opens one connection and reads it to its end. alive is true if the server has served the stream. It is false after an
+// error response.
 func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	// The server has Config.AttemptTimeout to respond.
 	watchdog := time.AfterFunc(f.s.attempt, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 

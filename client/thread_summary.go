@@ -8,12 +8,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// SummaryQuery selects the short conversation of a branch, in which the newest summary replaces the messages that it covers.
+// A long chat does not fit into a model's prompt. So an agent stores summaries, each of which stands for the older messages. The
+// "short conversation" of a branch (the runs that lead to one run) is its newest summary and the messages that it does not cover.
+
+// SummaryQuery selects the short conversation of a branch.
 type SummaryQuery struct {
 	// If AboveChars is not 0, a conversation with more characters needs a further summary; see NextSummary. That summary
 	// leaves out the newest turns that fit into KeepChars. A KeepChars of 0 means a quarter of AboveChars.
 	AboveChars, KeepChars int
-	// AtSummary is the message id of a summary of the run, instead of View.At. The conversation ends after that event.
+	// AtSummary is the message id of a summary in the run. The conversation then ends after that summary's event. It is an
+	// alternative to View.At, which names the end by an offset.
 	AtSummary string
 	View
 }
@@ -43,6 +47,7 @@ func (c *Client) SummarizedBranch(ctx context.Context, id event.RunID, q Summary
 		}
 	}
 	var b SummarizedBranch
+	// Summaries came with this level, although its name does not say so.
 	err := c.RequireLevel(ctx, event.LevelLifetimes, "a summary")
 	if err == nil {
 		err = c.get(ctx, runPath(id, "/transcript"), v, &b)

@@ -9,10 +9,12 @@ import "encoding/binary"
 type Clock struct {
 	// Now is the log's time.
 	Now Time
-	// AheadMs is how far Now is ahead of the time of day, on which most nodes agree. It is never negative: if Now is behind,
-	// the next leader moves it forward, and a converted time would then come too early.
+	// AheadMs is how far Now is ahead of the time of day, on which most nodes agree. It is 0, and not negative, if Now is
+	// behind. The next leader moves such a Now forward. A time that was converted with a negative value would then come too
+	// early.
 	AheadMs int64
-	// LeapsMs is how far Now has moved between the terms of leaders, where no monotonic clock has measured it.
+	// LeapsMs is the sum of the jumps of Now between the terms of leaders. No monotonic clock has measured these jumps, so less
+	// time may really have passed. A host that compares two values of LeapsMs learns by how much Now can mislead it.
 	LeapsMs int64
 }
 
@@ -22,8 +24,13 @@ func (c Clock) TimeOfDay() Time { return c.Now - Time(c.AheadMs) }
 // maxTransitMs is how long a request can take to arrive. A smaller difference between two clocks proves nothing.
 const maxTransitMs = 2000
 
-// LogTime converts a time that a caller has named. sentAt is the caller's clock at its request, or 0. If the clocks differ,
-// either can be wrong, so the later time counts. Apply uses this rule, so it must stay stable.
+// LogTime converts at, a time of day that a caller has named, into the log's time. sentAt is the caller's clock at its request,
+// or 0. If the clocks differ, either can be wrong, so the later time counts.
+//
+// For example, it is 12:10 for the cluster, and a caller whose clock shows 12:00 names 12:30. The caller may mean "in 30
+// minutes", so the result is the log's time at 12:40. If the caller's clock shows 12:20, the result is the log's time at 12:30.
+//
+// Apply uses this rule, so it must stay stable.
 func (c Clock) LogTime(at, sentAt Time) Time {
 	if sentAt != 0 && c.TimeOfDay()-sentAt > maxTransitMs {
 		return at + c.Now - sentAt

@@ -18,7 +18,7 @@ type InterruptNotPending struct {
 	Status InterruptStatus `json:"interruptStatus,omitempty"`
 	// ByRunID is the run that resumed or replaced it.
 	ByRunID RunID `json:"byRunId,omitempty"`
-	// ToolCallID is set if only the call of the interrupt was replaced.
+	// ToolCallID is set if the interrupt itself was not replaced, but the run ByRunID has used the id of its tool call again.
 	ToolCallID string `json:"toolCallId,omitempty"`
 }
 
@@ -56,14 +56,14 @@ const CodeForbidden = "forbidden"
 type AnswerForbidden struct {
 	InterruptID string `json:"interruptId,omitempty"`
 	Needs       Grant  `json:"needs"`
-	// Field is set if only this field of the request needs write.
+	// Member is the name of a field of the request. It is set if only this field needs write.
 	Member string `json:"member,omitempty"`
 }
 
 // Code is forbidden.
 func (*AnswerForbidden) Code() string { return CodeForbidden }
 
-// Error names the missing verb.
+// Error names the missing permission.
 func (e *AnswerForbidden) Error() string {
 	if e.Member != "" {
 		return "only a credential with write on the thread can give another " + e.Member + " to a run that resumes an interrupt or continues a call"

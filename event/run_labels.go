@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Limits of a label. Longer fields of metadata are no labels.
+// Limits of a label. A label is a field of a run's or a thread's metadata by which lists can be filtered, such as
+// "tenant":"acme". Longer fields are no labels.
 const (
 	MaxLabelNameBytes  = 128
 	MaxLabelValueBytes = 256
@@ -65,7 +66,7 @@ func LabelsIn(metadata []byte) map[string]string {
 	fields := scan.Members(bytes.TrimSpace(metadata))
 	for rawName, value, ok := fields.Next(); ok; rawName, value, ok = fields.Next() {
 		name := string(scan.Text(rawName))
-		delete(labels, name)
+		delete(labels, name) // an earlier field with this name no longer counts, even if this one is no label
 		switch {
 		case scan.IsString(value):
 			value = scan.Text(value[1 : len(value)-1])

@@ -142,13 +142,14 @@ func (h *Host) recordBackgroundTurn(s *session) error {
 	defer s.turnLock.unlock()
 	run, err := h.startBackgroundRun(s)
 	if run == nil {
-		return err
+		return err // no turn begins. If err is nil, there were only notices, or the thread is busy
 	}
-	agent, _ := s.inAgent()
+	agent, _ := s.inAgent() // the agent's process
 	t := h.newTurn(agent, run)
 	defer h.wakeRecorder(s) // for permission requests that the turn leaves in the queue
 	defer t.end()
 	agentErr := t.awaitBackgroundEnd()
+	// There was no prompt, so conclude gets no response of the agent, and no run that was open at that response.
 	if err := t.conclude(nil, nil, agentErr); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a run no longer belongs to this host", "run", run.id(), "error", err)
 	}
@@ -158,6 +159,7 @@ func (h *Host) recordBackgroundTurn(s *session) error {
 // startBackgroundRun creates the run of a background turn. If only notices are pending, it writes them and returns nil.
 // It also returns nil if the thread is busy. The end of each run then wakes the recorder again.
 func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
+	// Loading the session's stored record also shows whether the session still exists.
 	if _, err := h.records.load(h.ctx, s); err != nil {
 		return nil, err
 	}
@@ -185,6 +187,7 @@ func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
 func writeNotices(ctx context.Context, c *client.Client, s *session, id, parent event.RunID, notices []json.RawMessage) error {
 	var events []event.Event
 	for _, notice := range notices {
+		// A scribe translates the agent's updates into AG-UI events. 1 is the epoch for which it writes.
 		events = append(events, translation.NewScribe(id, 1).Update(notice)...)
 	}
 	return writeWhole(ctx, c, id, completedRun(s.id, id, parent, nil, events...))
@@ -198,7 +201,7 @@ func (h *Host) createBackgroundRun(s *session, id, parent event.RunID) (*heldRun
 		ThreadID:    s.id,
 		ParentRunID: parent,
 		OnBusy:      "reject",
-		Input:       translation.UnpromptedInput(s.id, id, s.sign(id)),
+		Input:       translation.UnpromptedInput(s.id, id, s.sign(id)), // the signature shows that a host has created the run
 		Holder:      h.cfg.Name,
 		LeaseMs:     h.cfg.LeaseMs,
 		TakeoverMs:  &h.cfg.TakeoverMs,

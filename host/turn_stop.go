@@ -47,6 +47,8 @@ func (t *turn) repeatCancel() {
 		if time.Since(began) <= cancelTimeout || t.isEnding() {
 			continue
 		}
+		// The turn is stuck. releaseAgent takes it out of unstuckTurns, which counts the turns that still need the agent's
+		// process.
 		t.releaseAgent()
 		if t.host.unstuckTurns.Load() == 0 {
 			t.host.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.session.id)
@@ -60,6 +62,7 @@ func (t *turn) repeatCancel() {
 // sendCancel sends one session/cancel, and then cancels the turn's permission requests. In the other order, the agent would take
 // these responses for rejections.
 func (t *turn) sendCancel() {
+	// nativeID is the agent's own id for the session.
 	_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.nativeID}) // the agent may have ended
 	t.mu.Lock()
 	t.cancelPermissionRequests()

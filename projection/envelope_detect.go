@@ -75,7 +75,8 @@ func (m *message) envelopeEnd(from int) int {
 				break
 			}
 			i += n
-			if back := bytes.TrimRight(m.text[from:i], `\`); (i-from-len(back))%2 == 0 { // no backslash escapes it
+			// A quote after an odd number of backslashes is escaped. The difference of the lengths is that number.
+			if trimmed := bytes.TrimRight(m.text[from:i], `\`); (i-from-len(trimmed))%2 == 0 {
 				end = i
 				break
 			}
@@ -95,6 +96,7 @@ func (m *message) isBlank() bool {
 		}
 		return len(bytes.TrimSpace(scan.Text(m.text))) == 0
 	}
+	// A list of parts is blank if each part has a text that is blank. keyBytes decodes a JSON string.
 	it := scan.Elements(m.text)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		text := scan.Member(v, "text")

@@ -7,10 +7,12 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// The counts of a tally are what statistics need of it. They have no version, because the index that stores them has one.
+// A tally is what one run adds to lists and statistics. Statistics need only its "counts": its tool calls, its late results
+// (those for the calls of earlier runs), and its usage of tokens. The search index stores them in the following form. The form
+// has no version, because the index has one.
 //
 //	calls         count uvarint, then for each: name, failed flag, interrupted flag, waiting uvarint, two durations varint
-//	late results  count uvarint, then for each: uint64, failed flag, interrupted flag, timed flag, duration varint
+//	late results  count uvarint, then for each: call key uint64, failed flag, interrupted flag, timed flag, duration varint
 //	usage         count uvarint, then for each: provider, model, and input, output and cached tokens as uvarints
 
 // EncodeCounts returns the calls, the late results and the usage in their stored form.
@@ -66,6 +68,7 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
 	for range r.Count(6) { // the argument is the least size of an element
+		// The fields are Name, Failed, Interrupted, Waiting, LoggedMs and RecordedMs. Waiting is 0 if the call has its result.
 		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint()}
 		if t.Calls = append(t.Calls, c); c.Waiting != 0 {
 			t.waiting = append(t.waiting, c.Waiting)
@@ -91,7 +94,7 @@ func (d *CountsDecoder) intern(b []byte) string {
 	name, known := d.names[string(b)]
 	if !known {
 		if name = string(b); len(d.names) < maxDecodedNames {
-			put(&d.names, name, name)
+			put(&d.names, name, name) // creates the map if it is nil
 		}
 	}
 	return name

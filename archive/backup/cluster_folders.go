@@ -12,7 +12,7 @@ import (
 // Cluster describes the folder of one cluster in an archive.
 type Cluster struct {
 	ID string
-	// BaseIndex and BaseAt are the index and the log time of its newest base. 0: not known.
+	// BaseIndex and BaseAt are the index and the log time of its newest base, which is a full copy of the state. 0: not known.
 	BaseIndex uint64
 	BaseAt    event.Time
 }

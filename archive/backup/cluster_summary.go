@@ -54,42 +54,46 @@ func Summarize(ctx context.Context, src Source) (s Summary, err error) {
 func (s *Summary) findLastWrite(ctx context.Context, objects downloads, l listing) error {
 	decoder := newLogDecoder()
 	defer decoder.close()
-	unread := l.end() // the highest index that is not examined yet; the search has found no write after it
+	// The search goes back from the end of the log. It has found no write after the index unread, and has not examined the rest.
+	unread := l.end()
 	s.OrEarlier = true
 	logs := l.logs[max(0, len(l.logs)-maxSearched):]
 	fetched := len(logs) // logs[fetched:] are downloaded
+	// The log object o has the entries from the index o.first to o.last.
 	for i, o := range slices.Backward(logs) {
 		// The log objects can have a gap that only a base covers, as after an outage of the bucket. Clients may have written in
 		// the gap, so a write in an older object need not be the last one. The search ends here.
 		if slices.ContainsFunc(l.bases, func(b baseName) bool { return o.last < b.index && b.index <= unread }) {
 			break
 		}
-		if i < fetched { // first one object, because that is usually enough, and then twice as many each time
+		// o is not downloaded yet. Fetch it together with as many older objects as were fetched so far. So the downloads have
+		// 1, 2, 4, … objects, because the first one is usually enough.
+		if i < fetched {
 			fetched = max(0, i-(len(logs)-fetched))
 			if err := objects.fetch(ctx, keysOf(logs[fetched:i+1])); err != nil {
 				return err
 			}
 		}
-		first, write, err := timesOf(decoder, objects, o)
+		firstEntryAt, lastWriteAt, err := timesOf(decoder, objects, o)
 		switch {
 		case err != nil:
 			s.Damaged = true
-		case write > 0:
-			s.LastWrite, s.OrEarlier = write, false
+		case lastWriteAt > 0:
+			s.LastWrite, s.OrEarlier = lastWriteAt, false
 			return nil
-		case first > 0:
+		case firstEntryAt > 0:
 			// The object has no write. So the last write is not later than the object's first entry.
-			s.LastWrite = first
+			s.LastWrite = firstEntryAt
 			fallthrough
 		default:
-			// The object is examined. Without the case above, it has only changes of the members, which have no time.
+			// The object is examined, and has no write. This includes one with only changes of the members, which have no time.
 			unread = min(unread, o.first-1)
 		}
 	}
-	// A restored cluster that no client has used: the search has covered the log back to UnusedUntil, and the origin says that
-	// nobody wrote before that. So the last write is not later than the restored state, whose time is o.LogTime.
-	if o := s.Origin; o != nil && o.LogTime > 0 && unread <= o.UnusedUntil {
-		s.LastWrite = event.Time(o.LogTime)
+	// A restored cluster that no client has used. Its origin says that nobody wrote up to the index UnusedUntil, and the search
+	// has found no write after that. So the last write is not later than the restored state, whose time is origin.LogTime.
+	if origin := s.Origin; origin != nil && origin.LogTime > 0 && unread <= origin.UnusedUntil {
+		s.LastWrite = event.Time(origin.LogTime)
 		return nil
 	}
 	return s.limitByBase(ctx, objects, l.bases, unread)

@@ -68,7 +68,8 @@ func (s *s3) putAny(ctx context.Context, key string, r io.Reader) error {
 	n, err := part.ReadFrom(io.LimitReader(r, partBytes))
 	switch {
 	case errors.Is(err, errTrial):
-		// [Try] tests whether multipart uploads are allowed. So begin one. r fails again after the first part, which aborts it.
+		// This is no real upload: [Try] tests whether multipart uploads are allowed, with a reader that fails with errTrial.
+		// So go on, and begin one. r fails again after the first part, which aborts it.
 	case err != nil:
 		return err
 	case n < partBytes:
@@ -115,6 +116,7 @@ func (s *s3) Swap(ctx context.Context, key string, old, next []byte) error {
 // ETag that was read, or still does not exist.
 func (s *s3) swap(ctx context.Context, key string, old, next []byte) error {
 	found, etag, err := s.readSmall(ctx, key)
+	// compare returns ErrChanged if the object does not have the content old. A nil old means that it must not exist.
 	if err := compare(old, found, err); err != nil {
 		return err
 	}

@@ -10,7 +10,8 @@ import (
 // A host stops its work on a run after a cancel, when it loses the lease, or when it gives the run up. This file deals with
 // an agent that goes on all the same: one that does not return, or that keeps calling steps.
 
-// stopped returns why no step in the scope may begin or store an outcome, or nil.
+// stopped returns why no step in the scope may begin or store an outcome, or nil. A scope is the agent, or the function of one
+// step. The reason is that the work on the whole run has stopped, or that the scope has timed out.
 func (s *scope) stopped() error {
 	if err := s.execution.writer.stopped(); err != nil || !s.expired() {
 		return err
@@ -21,7 +22,8 @@ func (s *scope) stopped() error {
 const (
 	// returnWithin is how long a host waits for an agent whose work it has stopped, while nothing is urgent.
 	returnWithin = 5 * time.Second
-	// urgentWithin replaces it if the run is cancelled or belongs to another host, and at the end of a drain's time.
+	// urgentWithin replaces it if the run is cancelled or belongs to another host, or if the host's graceful shutdown (a drain)
+	// has used up its time.
 	urgentWithin = 500 * time.Millisecond
 )
 

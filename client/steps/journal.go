@@ -20,8 +20,9 @@ type journal struct {
 	mu        sync.Mutex
 	histories stepHistories
 
-	// progressEpoch is the epoch in which a step last finished, plus 1 for each planned release since then. The epochs after
-	// it count as takeovers without progress.
+	// progressEpoch serves to notice a run that crashes each of its hosts. Each new lease raises the run's epoch, and the epochs
+	// after progressEpoch count as takeovers without progress. It is the epoch in which a step last finished, plus 1 for each
+	// host that has since released the run on purpose, because that is no crash.
 	progressEpoch event.Epoch
 	replayed      int // the number of steps that earlier hosts have called
 
@@ -49,7 +50,7 @@ func (j *journal) expected(prefix string) []expectedCall {
 	return j.histories.expected(prefix)
 }
 
-// hasOnly reports whether the names of all recorded steps have a prefix.
+// hasOnly reports whether the names of all recorded steps begin with prefix.
 func (j *journal) hasOnly(prefix string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -68,11 +69,12 @@ func (j *journal) add(r record) {
 	if r.Retry != "" || prefixOf(r.name()) != "" {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.histories.add(&r, 0, 0)
+		j.histories.add(&r, 0, 0) // offset and time are given only for the records of this run's earlier hosts
 	}
 }
 
-// takeovers returns the number of takeovers in a row without a finished step.
+// takeovers returns the number of takeovers in a row without a finished step, for a host with this epoch. Leases is the number
+// of leases that the run has had up to an epoch.
 func (j *journal) takeovers(epoch event.Epoch) int { return epoch.Leases() - j.progressEpoch.Leases() }
 
 // recordCalls records the calls that this host has stored.
@@ -90,7 +92,7 @@ func (j *journal) recordCalls(events []event.Event) {
 func (j *journal) hasMade(callID string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.made[callID] || j.calls[callID] != 0
+	return j.made[callID] || j.calls[callID] != 0 // no call has offset 0, which is RUN_STARTED
 }
 
 func newJournal() *journal {
@@ -118,7 +120,8 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 	tools, err := j.addRecords(stored)
 	j.replayed = len(j.histories.steps)
 	// The other events are read only if they are needed: for the values of tools, which are in their TOOL_CALL_RESULT, for
-	// the tool calls that earlier runs share, or for what a dead host has left open. A nil run.Open means unknown.
+	// the tool calls that earlier runs share, or for what a dead host has left open. A nil run.Open means unknown. A run with
+	// a Tail of 1 has only its RUN_STARTED.
 	mayBeOpen := run.Open == nil || len(run.Open.Messages)+len(run.Open.ToolCalls) > 0
 	if err == nil && run.Tail > 1 && (len(tools) > 0 || len(earlier) > 0 || mayBeOpen) {
 		err = j.readEvents(ctx, c, run.RunID, tools)
@@ -136,11 +139,13 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 		if err != nil {
 			return err
 		}
+		// A note is something that a step has added to the end of the run. Older hosts have put their usage there.
 		for i := range r.Notes {
 			r.Notes[i].Usage = nil // the failed run has counted these tokens
 		}
+		// The agent need not call a step whose records are optional. A record without a name is about the run, and is left out.
 		if r.optional = stored.Optional; r.name() != "" {
-			j.histories.add(r, 0, 0)
+			j.histories.add(r, 0, 0) // without offset and time, which belong to the other run
 		}
 	}
 	// The failed attempts of those runs use up none of this run's attempts.
@@ -159,6 +164,9 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 
 // addRecords adds the stored records of this run. It returns the records of the tools that have succeeded, by the offset of
 // their TOOL_CALL_RESULT. That event is directly before the record, and has the tool's value.
+//
+// An outcome is the record with which a step ends. Only an outcome has r.Step, and only that of a tool has r.Result. r.name() is
+// the step's name in any record of a step, and is empty in a record about the whole run.
 func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, error) {
 	tools := map[event.Offset]*record{}
 	// firsts has the first record of the latest host in each scope, by the scope's prefix. The time since that record says

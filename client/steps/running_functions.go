@@ -22,7 +22,7 @@ type runningFunctions struct {
 	onIdle  func()
 }
 
-// begin counts a call until its result is called for the first time.
+// begin counts one more running function, until end is called. Further calls of end do nothing.
 func (f *runningFunctions) begin() (end func()) {
 	f.change(func() { f.running++ })
 	return sync.OnceFunc(func() { f.change(func() { f.running-- }) })
@@ -59,7 +59,7 @@ func (x *execution) awaitFunctionsBefore(ctx context.Context, end event.Status) 
 }
 
 // awaitFunctionsWhile waits until no function runs. Meanwhile it polls the run, and returns early if waits is false for it.
-// It also returns when ctx ends, or when a drain has used up its time (x.overdue).
+// It also returns when ctx ends, or when the host's graceful shutdown (a drain) has used up its time, which closes x.overdue.
 func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Run) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -76,6 +76,7 @@ func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Ru
 		}
 	})
 	for ctx.Err() == nil {
+		// An urgent request does not wait in the client's queue of requests.
 		run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
 		// While the cluster cannot be reached, keep waiting, because other work may depend on it.
 		if !waits(run) && !isTransient(err) {

@@ -14,8 +14,8 @@ import (
 // Step is one attempt at a step. Any goroutine may call its methods. They have no effect after the step's function has
 // returned or timed out. If one of them gets something that cannot be stored, the step fails when its function returns.
 type Step struct {
-	// Key is different for each step, and the same in each attempt. It also stays the same if a later run repeats the
-	// step after the same decision on an interrupt. Use it as an idempotency key.
+	// Key is different for each step, and the same in each attempt. Use it as an idempotency key. It can also outlast the run:
+	// if a run acts on a person's decision and fails, and a later run gets the same decision, the step has the same Key there.
 	Key string
 	// Attempt counts the attempts of all hosts, from 1. After a crash, a number can come again, unless the step has [NoRepeat].
 	Attempt int
@@ -27,8 +27,8 @@ type Step struct {
 	mu             sync.Mutex
 	events         []event.Event // to be stored with the record
 	fault          error         // the first thing that cannot be stored
-	retry          Retry         // set by the function of [WithRetry]
-	retrySucceeded bool          // that function has succeeded
+	retry          Retry         // the rule for further attempts, if the step's function is from [WithRetry]
+	retrySucceeded bool          // the function that WithRetry wraps has succeeded, so an error is from code around it
 }
 
 // Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent

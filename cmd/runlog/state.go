@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// stateCmd prints a run's shared state.
+// stateCmd prints a run's shared state. The embedded view adds the flags --at and --linearizable.
 type stateCmd struct {
 	RunID event.RunID `arg:"" name:"run" help:"The run's id."`
 	cli.Connection

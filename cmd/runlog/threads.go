@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// threadsCmd lists threads.
+// threadsCmd lists threads. The tags env:"-" and file:"-" keep a filter from getting its value from the environment or from the
+// configuration file, where the same name can be meant for another command.
 type threadsCmd struct {
 	cli.Connection
 	Prefix     string          `help:"Only threads whose id begins with this text." placeholder:"TEXT"`

@@ -14,12 +14,13 @@ import (
 // slotState returns how an open run counts in the concurrency of its agent.
 func (h *Head) slotState() places.State {
 	switch {
-	// Only runs that were created for a claim count.
+	// Only runs that were created for a host to claim (Offered) count. A run that its host has created itself takes no slot.
 	case !h.Offered():
 		return places.Absent
 	case h.Lease == event.LeaseStateHeld:
 		return places.OnHost
-	// A run without a host needs no slot if it is cancelled, or still waits for something else.
+	// A run without a host needs no slot if it is cancelled, or still waits for something else (Deferred), such as a time or
+	// its turn in the thread.
 	case h.CancelRequested || h.Dispatch.Deferred():
 		return places.Absent
 	}
@@ -48,7 +49,8 @@ func (e *OpenRun) admitted(gate *places.Gate) bool {
 	return e.counted != places.Ready || gate.Admits(e.slotRun())
 }
 
-// ShowConcurrency corrects the view of a run that seems ready, if its agent has no slot for it. v can be nil.
+// ShowConcurrency corrects v, the view of a run that readers get. If v says that the run waits for a host, but its agent has no
+// slot for it, v then says that it waits for a limit. v can be nil.
 func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *event.Agents) {
 	if !MayLackAPlace(v, agents) {
 		return
@@ -77,7 +79,7 @@ func (o *OpenRuns) Waits(agents *event.Agents) func(*OpenRun) event.WaitReason {
 	gate := o.places.Gate(agents)
 	return func(e *OpenRun) event.WaitReason {
 		if !e.waits {
-			return ""
+			return "" // the run has a host, or was not created for a claim
 		}
 		if reason := o.waitOf(e, agents); reason != event.WaitHost || e.admitted(gate) {
 			return reason

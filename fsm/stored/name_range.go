@@ -12,8 +12,13 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// nameRange is one entry in a leaf of the [NameIndex], which proves that the id of a run or a thread is not in use. It describes
-// neighbouring keys of one kind: their number, the sum of their hashes, and a Bloom filter. This file also reads such keys from Badger.
+// After some kinds of damage, Badger says "not found" for a key that exists. A node could then create a second run with the same
+// id. So the [NameIndex] keeps a summary of the keys, which proves that the id of a run or a thread is not in use. It covers two
+// kinds of keys, told by their first byte: the names (ids) of runs, and the heads of threads. This file has the summary of one
+// range of keys, and reads such keys from Badger.
+
+// nameRange is one entry in a leaf of the [NameIndex]. It describes neighbouring keys of one kind: their number, the sum of their
+// hashes, and a Bloom filter.
 type nameRange struct {
 	rangeSum
 	added  uint32    // how many keys the filter has. A removed key stays in it
@@ -66,7 +71,7 @@ type rangeSum struct {
 
 func (s *rangeSum) add(hash uint64) { s.keys, s.sum = s.keys+1, s.sum+hash }
 
-// compare fails with [ErrDamaged] if other keys were read within the bounds.
+// compare fails with [ErrDamaged] if got, the sum of the keys that were read from Badger within the bounds, differs from s.
 func (s *rangeSum) compare(got rangeSum, b keyBounds) error {
 	if got != *s {
 		return fmt.Errorf("%w: a range of keys of kind %q has %d names, it must have %d with another sum", ErrDamaged, b.from[0], got.keys, s.keys)
@@ -81,7 +86,8 @@ func boundsOfKind(kind byte) keyBounds { return keyBounds{[]byte{kind}, []byte{k
 
 func (b keyBounds) endsAfter(key []byte) bool { return bytes.Compare(key, b.to) < 0 }
 
-// each calls f with the names of runs or the heads of threads, in order, until f returns false.
+// each calls f with the names of runs or the heads of threads, in order, until f returns false. The key of a thread's head is
+// followed by one longer key for the position of each of its runs. each skips these.
 func (b keyBounds) each(txn *badger.Txn, f func(*badger.Item) bool) {
 	// Without AllVersions, one step would read all removed keys up to the next existing one, far beyond the bounds.
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: b.from[:1], AllVersions: true})
@@ -98,8 +104,8 @@ func (b keyBounds) each(txn *badger.Txn, f func(*badger.Item) bool) {
 			if !it.Item().IsDeletedOrExpired() && !f(it.Item()) {
 				return
 			}
-		// A thread has a key for the position of each of its runs, and Apply can be waiting. So after a few steps, jump behind
-		// the thread's last possible key.
+		// A thread can have many positions, and Apply can be waiting for this read. So after a few steps, jump behind the
+		// thread's last possible key.
 		case positions == badgerdb.StepsPerSeek:
 			it.Seek(slices.Concat(key[:headLength], bytes.Repeat([]byte{0xff}, len(key))))
 			continue
@@ -110,13 +116,13 @@ func (b keyBounds) each(txn *badger.Txn, f func(*badger.Item) bool) {
 	}
 }
 
-// divide reads the keys and calls onKey with each. It groups them into ranges of the given length, and calls onRange with each.
-func (b keyBounds) divide(txn *badger.Txn, length uint32, onKey func(key []byte), onRange func(pageEntry)) {
+// divide reads the keys and calls onKey with each. It groups them into ranges of keysPerRange keys, and calls onRange with each.
+func (b keyBounds) divide(txn *badger.Txn, keysPerRange uint32, onKey func(key []byte), onRange func(pageEntry)) {
 	from, r := b.from, nameRange{}
 	b.each(txn, func(item *badger.Item) bool {
 		key := item.Key()
 		// A range's first key is stored in its entry. A very long key begins no range, because a page must have room for several entries.
-		if r.keys >= length && len(key) < namePageBytes/8 {
+		if r.keys >= keysPerRange && len(key) < namePageBytes/8 {
 			onRange(pageEntry{from, r.encode()})
 			from, r = bytes.Clone(key), nameRange{}
 		}

@@ -8,12 +8,13 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// A producer numbers its appends, so that a retry is written only once. For that, a log stores the last appends of each producer.
+// A producer is a writer that numbers its appends, so that a retry is written only once. For that, each log (a run or a stream)
+// stores the last appends of each of its producers.
 
 const (
 	// MaxProducers bounds the producers that a run stores.
 	MaxProducers = 1024
-	// ProducerRetention is how long, in log time, a producer is stored at least.
+	// ProducerRetention is how long a producer is stored at least after its last append. The times of Raft entries measure it.
 	ProducerRetention event.Time = 24 * 60 * 60 * 1000
 	// maxRemembered is how many of a producer's last appends keep their offsets and body hash.
 	maxRemembered = 32
@@ -30,7 +31,7 @@ type Producer struct {
 	lastTime event.Time
 	// recent holds the last appends, oldest first; the last one is LastSeq's.
 	recent    []Remembered
-	Forgotten bool // it has made room for another one. Its key stays, because Badger can bring a deleted key back
+	Forgotten bool // see [Admit]. Its key is not deleted, because Badger's compaction can bring a deleted key back
 }
 
 // Remembered is one stored append of a producer. A retry of the request gets the same offsets.
@@ -40,7 +41,8 @@ type Remembered struct {
 	Body  uint64 // see [event.HashBody]
 }
 
-// Next returns the producer after one more append. p is nil for a new producer. A new epoch begins without stored appends.
+// Next returns the producer after one more append. ref has the producer's id, epoch and sequence number from the request. p is
+// nil for a new producer. A new epoch begins without stored appends.
 func (p *Producer) Next(ref *event.Producer, now event.Time, r Remembered) *Producer {
 	n := &Producer{ID: ref.ID, Epoch: ref.Epoch, LastSeq: ref.Seq, lastTime: now}
 	if p != nil && p.Epoch == ref.Epoch {

@@ -35,6 +35,7 @@ func ChildThreads(o *Overlay) map[event.ThreadID]bool {
 		if r == nil || r.Caller() == "" {
 			continue
 		}
+		// t.Next is the ordinal that the thread's next run gets. So this compares r with the thread's newest run.
 		if t := o.Threads[r.Thread]; t != nil && t.Next == r.Ordinal+1 {
 			children[r.Thread] = true
 		}
@@ -45,8 +46,9 @@ func ChildThreads(o *Overlay) map[event.ThreadID]bool {
 // isStoredChild reports whether the newest run of a thread in Badger has a caller.
 func isStoredChild(txn *badger.Txn, t *ThreadHead) (bool, error) {
 	if !event.IsCallThread(t.ID) {
-		return false, nil
+		return false, nil // the id does not have the form of a child's thread
 	}
+	// A Place is a position in a thread. The last one names the newest run, unless that run is deleted (Gone).
 	p, err := GetPlace(txn, Place{FingerprintOf(t.ID), t.Next - 1})
 	if err != nil || p.Gone() {
 		return false, err
@@ -71,7 +73,7 @@ func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
 		}
 		// children knows only the runs of the overlay. If the thread's newest run is older than the overlay, read it from
 		// Badger.
-		if _, replaced := o.Places[Place{fp, t.Next - 1}]; is && !replaced && err == nil {
+		if _, newestInOverlay := o.Places[Place{fp, t.Next - 1}]; is && !newestInOverlay && err == nil {
 			var isChild bool
 			isChild, err = isStoredChild(txn, &t.ThreadHead)
 			is = !isChild
@@ -110,7 +112,8 @@ func (w *Writer) updateRootThread(id event.ThreadID, fp Fingerprint, c rootChang
 // third reads the heads of threads, and enters them.
 var rootPhases = []byte{KeyRootActivity, keyRootID, keyThreadHead}
 
-// keepsRootThreads reports whether flushes write the index. They do so from the last phase of building on.
+// keepsRootThreads reports whether flushes write the index. They do so from the last phase of building on. s.roots.from is the
+// key at which building continues, and its first byte tells the phase.
 func (s *Store) keepsRootThreads() bool {
 	return len(s.roots.from) > 0 && s.roots.from[0] == keyThreadHead
 }
@@ -121,14 +124,15 @@ func (s *Store) IndexRootThreads(most int) (did bool, err error) {
 	if s.roots.whole {
 		return false, nil
 	}
-	p := s.roots
-	if len(p.from) == 0 {
-		p.from = []byte{rootPhases[0]}
+	progress := s.roots
+	if len(progress.from) == 0 {
+		progress.from = []byte{rootPhases[0]}
 	}
 	err = s.Update(func(txn *badger.Txn) error {
-		w, seen, kind := Writer{To: txn}, 0, p.from[0]
-		err := badgerdb.ScanFrom(txn, []byte{kind}, p.from, func(key, value []byte) (bool, error) {
-			p.from, seen = append(slices.Clone(key), 0), seen+1
+		w, seen, kind := Writer{To: txn}, 0, progress.from[0]
+		err := badgerdb.ScanFrom(txn, []byte{kind}, progress.from, func(key, value []byte) (bool, error) {
+			// With a zero byte appended, the key is the smallest one after this key.
+			progress.from, seen = append(slices.Clone(key), 0), seen+1
 			return seen < most, w.buildRoot(txn, key, value)
 		})
 		if err != nil {
@@ -136,26 +140,28 @@ func (s *Store) IndexRootThreads(most int) (did bool, err error) {
 		}
 		// Fewer than most keys means that this phase is done. The index is whole after the last phase. Otherwise the next
 		// one begins.
-		if p.whole = seen < most && kind == keyThreadHead; seen < most && !p.whole {
-			p.from = []byte{rootPhases[slices.Index(rootPhases, kind)+1]}
+		if progress.whole = seen < most && kind == keyThreadHead; seen < most && !progress.whole {
+			progress.from = []byte{rootPhases[slices.Index(rootPhases, kind)+1]}
 		}
-		w.Put(rootThreadsMark, p.encode(s.Flushes))
+		// The mark also has the number of the last flush. That shows later whether an older version has flushed without the
+		// index.
+		w.Put(rootThreadsMark, progress.encode(s.Flushes))
 		return w.Err
 	})
 	if err == nil {
-		s.roots = p
+		s.roots = progress
 	}
 	return true, err
 }
 
-// buildRoot does the work of building for one key.
+// buildRoot does the work of building for one key: it deletes an old entry of the index, or enters a thread that is a root.
 func (w *Writer) buildRoot(txn *badger.Txn, key, value []byte) error {
 	if key[0] != keyThreadHead {
 		w.del(key)
 		return w.Err
 	}
 	if len(key) != len(ThreadHeadKey(Fingerprint{})) {
-		return nil // a position in the thread
+		return nil // the longer keys of this kind are the positions of the thread's runs
 	}
 	t, err := decodeThread(value)
 	if err != nil || t.Live == 0 {
@@ -175,7 +181,8 @@ func (s *Store) HasRootThreads(txn *badger.Txn) (bool, error) {
 	return p.whole, err
 }
 
-// RootThreadIDs is [Store.ThreadIDs] for the index of root threads, which must be complete.
+// RootThreadIDs returns the ids in the index that begin with prefix, like [Store.ThreadIDs]. The index must be complete. If there
+// are more than most, it returns none, and false.
 func RootThreadIDs(txn *badger.Txn, prefix string, most int) (ids []event.ThreadID, whole bool) {
 	if ids = appendIDs(nil, txn, keyRootID, prefix, most); len(ids) > most {
 		return nil, false

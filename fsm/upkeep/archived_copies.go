@@ -17,20 +17,21 @@ import (
 // droppedRuns is how many runs one step of dropping checks. A flush can wait for the step.
 const droppedRuns = 256
 
-// copyKinds are the first bytes of those keys of a run that its pack replaces. The order matters: [stored.HasCopy] looks only
-// for the first segment keys that are removed, so that a partly removed copy counts as gone.
+// copyKinds are the first bytes of those keys of a run that its pack replaces, in the order of their removal. The order matters.
+// [stored.HasCopy] looks only for a run's first key of the kinds KeySegment and KeyMerged. That key is removed before the rest of
+// its kind, and before the used ids and checkpoints. So a partly removed copy counts as gone.
 var copyKinds = [...]byte{stored.KeyUnmerged, stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyCheckpoint}
 
 // DropCopies does one step of removing this node's copies of runs in a pack: segments, used ids and checkpoints. It
 // returns how many of the runs are done. It skips runs that have left the pack. It is fastest if the runs are sorted.
 func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int, err error) {
-	d := removalBatch{store: c.Store.DB}
-	err = d.store.View(func(txn *badger.Txn) error {
+	batch := removalBatch{store: c.Store.DB}
+	err = batch.store.View(func(txn *badger.Txn) error {
 		finder := newCopyFinder(txn)
 		defer finder.close()
 		for ; done < min(len(runs), droppedRuns); done++ {
-			if err := finder.add(&d, pack, runs[done]); err != nil || d.full() {
-				return err // if d is full, the run can have more keys
+			if err := finder.add(&batch, pack, runs[done]); err != nil || batch.full() {
+				return err // if the batch is full, the run can have more keys
 			}
 		}
 		return nil
@@ -38,12 +39,12 @@ func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int
 	if err != nil {
 		return 0, err
 	}
-	if len(d.keys) == 0 {
+	if len(batch.keys) == 0 {
 		return done, nil
 	}
 	// The reclaimer frees the disk space later. Its mark in Badger makes it do so also after a restart.
-	c.reclaimer.recordRemoval(d.bytes)
-	return done, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
+	c.reclaimer.recordRemoval(batch.bytes)
+	return done, errors.Join(batch.store.Remove(batch.keys), c.reclaimer.mark())
 }
 
 // copyFinder finds the keys of archived runs. All runs share its iterators, because opening one costs more than a run's keys.
@@ -73,8 +74,8 @@ func (f *copyFinder) close() {
 	}
 }
 
-// add adds the keys of a run to d, until d is full.
-func (f *copyFinder) add(d *removalBatch, pack event.PackID, s stored.StreamID) error {
+// add adds the keys of a run to the batch, until it is full.
+func (f *copyFinder) add(batch *removalBatch, pack event.PackID, s stored.StreamID) error {
 	value, _, err := f.pointers.LookUp(stored.LogKey(stored.KeyPointer, s))
 	if err != nil {
 		return err
@@ -84,11 +85,11 @@ func (f *copyFinder) add(d *removalBatch, pack event.PackID, s stored.StreamID) 
 		return err
 	}
 	take := func(item *badger.Item) bool {
-		d.take(item)
-		return !d.full()
+		batch.take(item)
+		return !batch.full()
 	}
 	for i, kind := range copyKinds {
-		if f.ofRuns[i].EachKey(stored.LogKey(kind, s), take); d.full() {
+		if f.ofRuns[i].EachKey(stored.LogKey(kind, s), take); batch.full() {
 			return nil
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// indexedHeads is how many heads one step of building an index reads.
+// indexedHeads is how many heads one step of building an index reads. A head is the stored state of a run.
 const indexedHeads = 1000
 
 // IndexEnded does one step of building the index of ended runs, in which retention looks for runs to purge. That is necessary
@@ -20,6 +20,7 @@ const indexedHeads = 1000
 // local to a node. So IndexEnded also finds those runs for [Chores.MergeEnded].
 func (c *Chores) IndexEnded() (bool, error) {
 	st := c.Store
+	// There is no work if the index is complete, or if nothing was flushed to the store yet.
 	if c.Ended.Whole.Load() || c.Flushed() == 0 {
 		return false, nil
 	}
@@ -31,6 +32,7 @@ func (c *Chores) IndexEnded() (bool, error) {
 		c.Ended.Whole.Store(true)
 		return false, nil
 	}
+	// The lister of segments needs a read-only transaction, so it cannot use that of the update.
 	view := st.NewTransaction(false)
 	defer view.Discard()
 	segments := badgerdb.NewPrefixes(view, stored.KeySegment)
@@ -52,7 +54,7 @@ func (c *Chores) IndexEnded() (bool, error) {
 				w.Ended(r)
 				if worthMerging(firstSegments(segments, r.SID)) {
 					w.Put(stored.LogKey(stored.KeyUnmerged, r.SID), nil)
-					c.unmerged.added = true
+					c.unmerged.added = true // tells MergeEnded that its list has grown
 				}
 			}
 			return seen < indexedHeads, w.Err

@@ -11,7 +11,7 @@ import (
 
 // This file keeps a promise: one second after a key was revoked, no node that has contact with the leader reads or writes
 // for it. While a node has callers, it asks the leader periodically which log entry was the last one that changed a key. It
-// trusts its keys only if it has applied that entry.
+// trusts its keys only if it has applied that entry. Such a request, with the wait for the entry, is a look-up.
 //
 // The node that revokes a key could instead wait until all others have applied this. But a node that was cut off or stopped
 // at that time would come back with an old state, and accept the key until it has caught up. With polling, nothing
@@ -64,7 +64,7 @@ func (k *Checker) fresh(n *Node) bool {
 	if known && age < refreshAfter {
 		return true
 	}
-	k.lookups.current(k.lookUp(n))
+	k.lookups.current(k.lookUp(n)) // starts a look-up unless one is under way, and does not wait for it
 	return known && age < freshFor
 }
 
@@ -119,16 +119,16 @@ func (k *Checker) awaitCurrentKeys(ctx context.Context, writes bool) error {
 	defer cancel()
 	mayUseLastKeys := func() bool { return !writes && !n.Led() }
 	for !k.fresh(n) && !mayUseLastKeys() {
-		l, again := k.lookups.current(k.lookUp(n)), time.NewTimer(leaderCheckEvery)
+		l, leaderCheck := k.lookups.current(k.lookUp(n)), time.NewTimer(leaderCheckEvery)
 		var err error
 		select {
 		case <-l.done:
 			err = l.err
-		case <-again.C:
+		case <-leaderCheck.C:
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
-		again.Stop()
+		leaderCheck.Stop()
 		if err != nil && !mayUseLastKeys() {
 			return err
 		}
@@ -144,6 +144,7 @@ func (k *Checker) catchUp(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, readWait, errBehind)
 	defer cancel()
+	// A look-up that is under way can have missed the newest key. So wait for one that begins after this call.
 	l := k.lookups.next(k.lookUp(n))
 	select {
 	case <-l.done:

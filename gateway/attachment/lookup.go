@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
+// An attachment is a long base64 text in an event, such as an image. A frontend can read events with a digest (a hash) instead of
+// each attachment, and then requests the attachments that it lacks. This file finds them in the events of the thread.
+
 const (
 	// A search reads no further event once the found attachments have this size.
 	foundBytes = 32 << 20
@@ -107,6 +110,7 @@ func (s *search) atCachedPositions(ctx context.Context, digests []string) error 
 func (s *search) inAllRuns(ctx context.Context) error {
 	runs, err := s.finder.threads.ThreadRuns(ctx, s.thread)
 	slices.Reverse(runs) // a frontend usually lacks only the newest attachments
+	// skipped has for each run the offset at which the first pass has begun.
 	skipped := make([]event.Offset, len(runs))
 	for i := 0; i < len(runs) && err == nil && !s.over(); i++ {
 		var next event.Offset
@@ -131,8 +135,9 @@ func (s *search) inRun(ctx context.Context, id event.RunID, from, to event.Offse
 			return from, err
 		}
 		for _, r := range page.Records {
-			// The budget multiplies this size by the number of copies that a transcript needs. This response needs only half as many.
-			// Remote says that the request may wait for the archive while it holds the memory.
+			// The node's memory budget multiplies Bytes by the number of copies that a transcript needs. This response needs half
+			// as many copies, so it gives half the size. Remote says that the request may wait for the archive while it holds
+			// the memory.
 			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(s.bytes+len(r.Raw)) / 2, Remote: true}); err != nil {
 				return from, err
 			}

@@ -91,8 +91,9 @@ func HeldETag(h http.Header, etag string) (held string, ok bool) {
 	return "", false
 }
 
-// LastEventID returns the id of the last event that an EventSource has received, and the part of the request
-// that contains it. An EventSource sends an empty id before the first event. That counts as no id.
+// LastEventID returns the id of the last event that an EventSource has received. For error messages, it also returns where the
+// request has the id: in is "header" or "query", and name is that of the header or parameter. An EventSource sends an empty id
+// before the first event. That counts as no id.
 func (q *Query) LastEventID(h http.Header) (id, in, name string) {
 	id, _, err := Header(h, "Last-Event-Id")
 	if err != nil && q.Err == nil {

@@ -16,7 +16,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// getStepRecords is GET /v1/runs/{runId}/records. It returns a page of the run's step records with their content.
+// getStepRecords is GET /v1/runs/{runId}/records. It returns a page of the run's step records with their content. These are the
+// events in which hosts store the starts and results of steps. A new host reads them to skip the steps that are finished.
 func (api *API) getStepRecords(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {
@@ -34,19 +35,23 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
+	// Wait until this node's state is as fresh as the request demands.
 	if err := api.State.Settle(c.Request.Context(), id, fresh); err != nil {
 		return err
 	}
 	return api.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) (b []byte, err error) {
 		var page event.StepRecordPage
+		// If the run or the offset is not found, this node may be behind. Prove then lets it catch up, and reads again.
 		err = api.State.Prove(ctx, func() (err error) {
 			page, err = api.Reader.StepRecords(ctx, id, from, limit, maxBytes)
 			return err
 		})
 		if err == nil {
+			// A restore raises the epochs of open runs by a huge number. An older host would take that for as many takeovers.
 			page.Records, err = api.hideEpochJump(c.Request, id, from, page.Records)
 		}
 		b = append(b, `{"records":[`...)
+		// Each turn writes one element of the array, and removes its records from left. A joined row has two records.
 		for left, comma := page.Records, ""; len(left) > 0; comma = "," {
 			if b = append(b, comma...); rows {
 				b, left = appendRow(b, left, joined)
@@ -92,6 +97,7 @@ func (api *API) appendStepHistory(ctx context.Context, b []byte, id event.RunID,
 	return api.appendEarlierSteps(ctx, append(b, `,"earlier":`...), &run)
 }
 
+// checkEarlierRuns returns an error unless the request's credential may write all these runs.
 func checkEarlierRuns(ctx context.Context, runs []event.RunID) error {
 	for _, run := range runs {
 		if err := access.Of(ctx).EarlierRun(ctx, run); err != nil {
@@ -112,6 +118,7 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 	if err := checkEarlierRuns(ctx, found.Runs); err != nil {
 		return nil, err
 	}
+	// The host will skip these steps. So the hook creates their deferred children again, which the steps would have done.
 	if api.Continue != nil {
 		if err := api.Continue(ctx, run, found.Steps); err != nil {
 			return nil, err
@@ -129,6 +136,7 @@ func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context
 		return err
 	}
 	var b []byte
+	// Folds.Answer runs build within the node's memory budget for responses. free returns that memory.
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
 		b, err = build(ctx, maxPageBytes)
 		return b, err

@@ -8,9 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// threadTree is a thread with the threads of its descendants, for a deletion. Each child run has its own thread, whose id
-// is the thread of its caller, a slash and the id of the call. Finding these threads reads no events, so it never waits for
-// the archive.
+// threadTree is a thread with the threads of its descendants, for a deletion. A run (the caller) can create a child run, such as
+// a sub-agent. This is a call. Each child has its own thread, whose id is the thread of its caller, a slash and the id of the
+// call. Finding these threads reads no events, so it never waits for the archive.
 type threadTree struct {
 	runs Records
 	// generations has the root, then the threads of its children, then those of their children, and so on.
@@ -19,6 +19,7 @@ type threadTree struct {
 	open map[event.ThreadID][]event.Run
 }
 
+// addOpenRuns adds the open runs of a thread to f.open, page by page.
 func (f *threadTree) addOpenRuns(ctx context.Context, thread event.ThreadID) error {
 	for q := (event.RunQuery{ThreadID: thread, Status: event.StatusRunning, Limit: event.MaxRunLimit}); ; {
 		runs, next, err := f.runs.Runs(ctx, q)

@@ -26,7 +26,8 @@ type Input struct {
 	} `json:"forwardedProps"`
 }
 
-// Request is the session/prompt that a run executes.
+// Request is the session/prompt that a run executes. Connection is the id of the ACP client's connection, and ID is the JSON-RPC
+// id of the request.
 type Request struct {
 	Connection string          `json:"connection"`
 	ID         json.RawMessage `json:"id"`
@@ -46,7 +47,7 @@ func InputOf(started json.RawMessage) (Input, error) {
 	return e.Input, err
 }
 
-// PromptInput returns the input of the run that executes a prompt.
+// PromptInput returns the input of the run that executes a prompt. A prompt of more than maxPrompt bytes is shortened.
 func PromptInput(thread event.ThreadID, run event.RunID, r Request) json.RawMessage {
 	r.Prompt = promptForLog(r.Prompt, maxPrompt)
 	message := object("id", string(run)+"-user", "role", "user", "content", promptText(r.Prompt))

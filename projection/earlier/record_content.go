@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Step records can be large, so the package first decides which ones a host needs, without their content. This file then reads the
-// content of only those, within [MaxBytes].
+// A run can continue the steps of earlier runs, after an interrupt or as a retry. Its host then needs their step records. These
+// can be large, so the package first decides which ones the host needs, without their content. This file then reads the content
+// of only those, within [MaxBytes].
 //
 // A record can refer to the events directly before it, which its step has emitted. These events are read with it.
 
@@ -21,7 +22,7 @@ const maxReferredEvents = MaxBytes / event.Offset(len(`{"type":"X"}`))
 // excerpt has selected events of some runs. Call want for each event, and then read.
 type excerpt struct {
 	runs     []*Run
-	uses     map[*Run]map[event.Offset]int // how often the result contains each event
+	uses     map[*Run]map[event.Offset]int // how often each event is wanted. Each use counts towards MaxBytes
 	events   map[eventRef][]byte
 	referred event.Offset // the number of events to which the wanted records refer
 }

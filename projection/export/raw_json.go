@@ -71,6 +71,7 @@ func edited(object []byte, change func(name string, value []byte) []byte) json.R
 func withField(object []byte, name string, value []byte) json.RawMessage {
 	out := edited(object, func(other string, v []byte) []byte {
 		if other == name {
+			// From here on, a nil value says that the field is set. It also removes further fields with this name.
 			v, value = value, nil
 		}
 		return v
@@ -78,6 +79,7 @@ func withField(object []byte, name string, value []byte) json.RawMessage {
 	if value == nil {
 		return out
 	}
+	// The field is new. Remove the closing brace, and add a comma unless only the opening brace is left.
 	if out = out[:len(out)-1]; len(out) > 1 {
 		out = append(out, ',')
 	}

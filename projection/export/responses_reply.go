@@ -13,6 +13,9 @@ import (
 //
 // A built-in tool is one that OpenAI defines, such as a shell. OpenAI rejects a prompt in which the call of such a tool lacks its
 // result, so most of the code pairs these calls with results.
+//
+// A group is one message of the transcript with its tool calls. An exchange is one such call with its result. The transcript has
+// exchanges for built-in tools, too. Their providerID is the id that the call has in the original reply.
 
 // itemFields has the types of items that may have fewer fields in a prompt than in a reply.
 var itemFields = map[string][]string{"image_generation_call": {"type", "id", "status", "result"}}
@@ -21,7 +24,8 @@ var itemFields = map[string][]string{"image_generation_call": {"type", "id", "st
 var optionalID = strings.Fields(`message compaction function_call custom_tool_call shell_call shell_call_output
 	apply_patch_call apply_patch_call_output tool_search_call tool_search_output`)
 
-// responsesPieces returns the output items of a stored reply, with only the fields that a prompt may have.
+// responsesPieces returns the output items of a stored reply, with only the fields that a prompt may have. The step record has
+// the response's "body", or the "frames" of a streamed response. Of these, the last one with an output counts.
 func responsesPieces(value []byte) []json.RawMessage {
 	items := objects(value, "body", "output")
 	for _, frame := range objects(value, "frames") {
@@ -99,16 +103,18 @@ func (c builtInCalls) complete(reply *originalReply) {
 		exchanges[e.providerID] = e
 	}
 	items := c.usableItems(reply.pieces, exchanges)
+	// The reply is whole if it has lost no item, and does not end with reasoning, which needs an item after it.
 	isWhole := len(items) == len(reply.pieces) && text(items[len(items)-1], "type") != "reasoning"
 	reply.pieces = nil
-	covered := map[string]bool{}
+	keptIDs := map[string]bool{} // of the items that stay in the reply
 	for _, item := range items {
 		id, needsID := text(item, pairField(item)), !slices.Contains(optionalID, text(item, "type"))
 		if c.isOrphan(item, id, !isWhole && needsID) {
 			continue
 		}
-		covered[cmp.Or(id, text(item, "id"))] = true
+		keptIDs[cmp.Or(id, text(item, "id"))] = true
 		if c.isOpen(item) {
+			// If an earlier call in the prompt has the same id, this call takes the id of its exchange instead.
 			if c.inPrompt[id] {
 				item = withText(item, pairField(item), exchanges[id].id)
 			}
@@ -121,9 +127,11 @@ func (c builtInCalls) complete(reply *originalReply) {
 		c.inPrompt[id] = true
 	}
 	if isWhole {
+		// The items cover all that the transcript shows as activities, so the prompt needs no messages for these.
 		reply.activities = nil
 	} else {
-		reply.asFunctionCalls = slices.DeleteFunc(reply.builtIn, func(e exchange) bool { return covered[e.providerID] })
+		// The calls of built-in tools that have lost their item go into the prompt as calls of functions.
+		reply.asFunctionCalls = slices.DeleteFunc(reply.builtIn, func(e exchange) bool { return keptIDs[e.providerID] })
 	}
 }
 
@@ -156,22 +164,25 @@ func (c builtInCalls) withoutDanglingReferences(item json.RawMessage) json.RawMe
 	return withoutFields(item, "caller", "approval_request_id")
 }
 
-// responsesReply returns the items of a restored group, with the results of its calls.
+// responsesReply returns the items of a restored group, in this order: the reply's own items, the results of its function calls,
+// the results of its built-in tools, and a user message with the attachments of results, if there are any.
 func responsesReply(g messageGroup) []json.RawMessage {
 	var items, results []json.RawMessage
 	for _, e := range g.results(g.exchanges) {
 		results = append(results, responsesItems(e)...)
 	}
-	calls := 0
+	calls := 0 // the function calls so far. The nth of them belongs to the nth exchange and to the nth result
 	for _, item := range g.original.pieces {
 		if isFunctionCall(item) {
 			e, kind := g.exchanges[calls], text(item, "type")
 			item = withText(item, "call_id", e.id)
+			// A model can write a call that its own provider rejects in a prompt. So the exchange's cleaned call replaces it.
 			if kind == "function_call" {
 				item = e.repair(item)
 			} else {
 				item = e.repairCustom(item)
 			}
+			// The result must have the type that fits its call, and the same caller.
 			results[calls] = withText(results[calls], "type", kind+"_output")
 			if text(item, "caller", "caller_id") != "" {
 				results[calls] = withField(results[calls], "caller", field(item, "caller"))

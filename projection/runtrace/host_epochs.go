@@ -12,7 +12,7 @@ import (
 
 // hosts has the epochs in which a run got events.
 type hosts struct {
-	queued   bool // the run began without a host
+	queued   bool // the run began without a host, so the trace shows its time in the queue
 	epochs   []hostEpoch
 	unleased hostEpoch // stands for the time before the first of them
 }
@@ -79,7 +79,7 @@ func (b *Builder) hostEvents() (events []Event) {
 		switch {
 		case host.epoch.Leases() == 1: // the first host
 		case len(events) == maxEvents:
-			b.omitted++
+			b.omitted++ // the run's span reports this number
 		default:
 			// The span only collects the attributes.
 			var s Span

@@ -2,7 +2,8 @@ package steptree
 
 import "github.com/runlog/runlog/event"
 
-// status returns the status of a step. If the step has no outcome, it depends on the run.
+// status returns the status of a step. If the step has no outcome, it depends on the status of the run, which is in b.run. The
+// parameter run only serves to look up child runs.
 func (b *Builder) status(s *step, run Run) (event.StepStatus, error) {
 	switch {
 	case s.Status != "":
@@ -21,7 +22,7 @@ func (b *Builder) status(s *step, run Run) (event.StepStatus, error) {
 	case waits && !b.run.Ended:
 		return event.StepWaiting, nil // a wait goes on without a host
 	case waits && b.run.Status != event.StatusLost:
-		return event.StepCancelled, nil // the agent has ended without its result
+		return event.StepCancelled, nil // the agent has ended without the wait's result. In a lost run, the step is cut off
 	case b.lacksHost(s):
 		return event.StepCutOff, nil
 	}

@@ -14,7 +14,8 @@ import (
 // Kind says what the state file of a snapshot contains. The values are persisted.
 type Kind string
 
-// The kinds.
+// The kinds. A node's own snapshot copies no data, because its state on disk already has all entries up to the snapshot's index.
+// So that snapshot is only a marker. A snapshot from another node has data until it is restored.
 const (
 	Marker   Kind = "marker"   // no content: the state itself is the snapshot
 	Received Kind = "received" // an export of the state that is not restored yet

@@ -50,9 +50,9 @@ func merge(raw, before, after gjson.Result) string {
 // mergeFields merges an object field by field. The fields of raw keep their order, and new fields follow them.
 func mergeFields(raw gjson.Result, before map[string]gjson.Result, after gjson.Result) string {
 	var fields []string
-	had, has := raw.Map(), after.Map()
+	rawFields, afterFields := raw.Map(), after.Map()
 	add := func(name, value gjson.Result) {
-		if merged := merge(value, before[name.Str], has[name.Str]); merged != "" {
+		if merged := merge(value, before[name.Str], afterFields[name.Str]); merged != "" {
 			fields = append(fields, name.Raw+":"+merged)
 		}
 	}
@@ -60,7 +60,7 @@ func mergeFields(raw gjson.Result, before map[string]gjson.Result, after gjson.R
 		add(name, value)
 	}
 	for name := range after.ForEach {
-		if !had[name.Str].Exists() {
+		if !rawFields[name.Str].Exists() {
 			add(name, gjson.Result{})
 		}
 	}

@@ -42,6 +42,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	}
 	defer closeAll(all)
 	runs, missing := chainTo(all, id, true)
+	// Leave out the Unheard runs, except the one that was asked for.
 	if runs = runsInHistory(runs, id); len(runs) == 0 {
 		return out, false, state.ErrThreadChanged // the run was deleted a moment ago
 	}
@@ -88,8 +89,8 @@ func (rd *ProjectionReader) readBranchCandidates(ctx context.Context, id event.R
 }
 
 // chainTo returns the runs that lead to head, the oldest first. It returns none if head is not among runs, which must
-// be those of one thread in order of creation. A run follows its parent. With branch, the other rules of
-// [event.ScopeBranch] apply too. missing is the parent at which the chain stopped early.
+// be those of one thread in order of creation. If branch is false, the chain follows only the parents that runs name. If it is
+// true, all rules at the top of this file apply. missing is the parent at which the chain stopped early.
 func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*state.RunRead, missing event.RunID) {
 	if branch {
 		runs = inTurnOrder(runs)
@@ -118,8 +119,9 @@ func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*sta
 // retry comes directly after the failed run that it continues. For example, A fails while B is queued, and then R retries A.
 // The order is A, R, B, so that B follows the retry.
 //
-// A forced retry can have passed (bypassed) later runs that did nothing. Such a run P stands before the retry, as in A, P, R,
-// so that no later run follows P. inTurnOrder does not change its argument.
+// A user can force a retry although the thread has later runs. The retry passes those that did nothing: they are not on its
+// branch. Such a run P stands before the retry, as in A, P, R, so that no later run follows P. inTurnOrder does not change its
+// argument.
 func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	ordered := make([]*state.RunRead, 0, len(runs))
 	for _, s := range runs {
@@ -212,15 +214,16 @@ func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.T
 		return nil, err
 	}
 	defer closeAll(all)
-	before := slices.DeleteFunc(inTurnOrder(runsInHistory(all, "")), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
-	if len(before) == 0 {
+	// history has the runs of all branches up to the cursor, without the Unheard ones. Its last run ends the newest branch.
+	history := slices.DeleteFunc(inTurnOrder(runsInHistory(all, "")), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
+	if len(history) == 0 {
 		return nil, nil
 	}
-	last := before[len(before)-1].Run
+	last := history[len(history)-1].Run
 	runs, missing := chainTo(all, last.ID, true)
 	runs = slices.DeleteFunc(runsInHistory(runs, ""), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
 	// Either a parent is missing, or the branch is the whole history in its order of creation.
-	if missing != "" || len(runs) == len(before) && slices.IsSortedFunc(runs, byCreation) {
+	if missing != "" || len(runs) == len(history) && slices.IsSortedFunc(runs, byCreation) {
 		return nil, nil
 	}
 	to := last.Tail

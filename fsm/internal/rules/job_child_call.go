@@ -17,6 +17,8 @@ import (
 // This file checks and records a new call, passes it on to the run that continues it, cancels children, and wakes callers.
 // A run's dispatch is its state in the scheduler. There, DeferOn is set for a deferred child, which starts only after its
 // caller has ended. Asks is true for a child with a pending interrupt.
+//
+// Some rules depend on tx.level, the feature level of the cluster, because older entries must be applied as they were at first.
 
 // checkCall checks that the caller may create another child. It returns the caller, or nil if the new run is not a child.
 func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
@@ -36,15 +38,15 @@ func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal,
 // recordCall records a new child in its caller. Both runs have been added to the state.
 func recordCall(tx *transaction, caller, child *stored.Run) error {
 	if child.Dispatch.DeferOn != 0 {
-		return nil
+		return nil // the caller does not wait for a deferred child
 	}
 	caller = writableRun(tx, caller)
 	// Claims get the caller only after its newest child: see [stored.Head.ClaimOrder].
 	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
-	tx.reportLease(caller, false)
-	// The child of a cancelled caller must be cancelled, too. From LevelEndings on, reconcileCalls does that at the end of the
-	// command, because callChanged has queued the thread. Older clusters do it here.
+	tx.reportLease(caller, false) // tells the lessor, which orders the claims. false: the lease is not renewed
+	// callChanged queues the child's thread for reconcileCalls, which runs at the end of the command. The child of a cancelled
+	// caller must be cancelled, too. From LevelEndings on, reconcileCalls does that. Older clusters do it here.
 	if callChanged(tx, child.Thread); !caller.CancelRequested || tx.level >= event.LevelEndings {
 		return nil
 	}
@@ -77,10 +79,11 @@ func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID
 // continueCallAfterReplace lets r continue a call if r raises an interrupt that replaces a pending one of the child. For
 // example, a user writes into the child's thread, and the agent replies and raises the interrupt again. replaced can be nil.
 func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
+	// Only a pending interrupt in the thread of a call matters.
 	if tx.level < event.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
 		return nil
 	}
-	interrupted, err := tx.state.RunOf(replaced.AskedBy)
+	interrupted, err := tx.state.RunOf(replaced.AskedBy) // the run that has raised the replaced interrupt
 	// The interrupted run must be a child that is older than r. It must also have r's agent, because another agent must not
 	// decide the call's result.
 	if err != nil || !interrupted.Asks() || interrupted.Agent() != r.Agent() || interrupted.Ordinal > r.Ordinal {
@@ -96,6 +99,7 @@ func endAbandoned(tx *transaction, call event.ThreadID) error {
 	if tx.level < event.LevelLifetimes || len(liveRuns(tx, call)) > 0 {
 		return nil
 	}
+	// r is the run that decides the call's result: the child, or the last run that has resumed or retried it.
 	r, ended, err := state.FindCall(tx.state, call)
 	if ended || err != nil {
 		return err
@@ -149,22 +153,23 @@ func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 // wakeCallers is called after the run r has ended or was deleted. If that ends a call, it wakes the runs in the caller's thread that
 // wait for calls. No run waits for a deferred child.
 func wakeCallers(tx *transaction, r *stored.Run) error {
-	// other says that r is no child itself. In the thread of a child, r still matters: it can have replaced the child's
-	// interrupt, and that can end the call without a run that decides it.
-	other := r.Caller() == ""
-	if other && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
+	// If r is no child, it still matters in the thread of a child: it can have replaced the child's interrupt, and that can end
+	// the call without a run that decides it. Clusters below LevelChanges ignore this case.
+	notChild := r.Caller() == ""
+	if notChild && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
 		return nil
 	}
-	// by is the run that decides the call's result, or nil.
-	by, ended, err := state.FindCall(tx.state, r.Thread)
+	// decidingRun is the run that decides the call's result, or nil.
+	decidingRun, ended, err := state.FindCall(tx.state, r.Thread)
 	// The call may have nothing left that could end it. endAbandoned checks this at the end of the command.
 	if !ended {
 		tx.shrunkCalls = append(tx.shrunkCalls, r.Thread)
 	}
 	// If r is no child and another run decides the call, the end of that run wakes the callers.
-	if !ended || err != nil || other && by != nil {
+	if !ended || err != nil || notChild && decidingRun != nil {
 		return err
 	}
+	// The function returns what each open run still waits for. A run that waits for calls is woken, so it waits for nothing more.
 	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) event.Await {
 		if o.Await().Calls {
 			return event.Await{}

@@ -16,9 +16,12 @@ import (
 
 // Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls.
 //
-// A tool call can get its result in a later run of the thread, for example after an approval. A tally Waits if it has a call
-// without a result, and its Late has its results for the calls of earlier runs. Runs are counted from the newest to the oldest,
-// so a late result is usually known before its call. But a filter can leave the later runs out. Then follow reads them.
+// A tool call can get its result in a later run of the thread, for example after an approval. That is a late result. Tally.Waits
+// reports whether a run has a call without a result, and Tally.Late has the run's results for the calls of earlier runs. Runs are
+// counted from the newest to the oldest, so a late result is usually known before its call. But a filter can leave the later runs
+// out. Then follow reads them.
+//
+// Stats.Waits is something else: it counts the open runs that have no host, by the reason for which they wait.
 
 // Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
@@ -30,21 +33,22 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 	if filter.Status != "" || filter.Until != nil || filter.Prefix != "" || filter.Agent != "" || !filter.Metadata.IsZero() {
 		c.followed = make(map[event.ThreadID]event.Ordinal)
 	}
-	reached, err := c.run(ctx, time.Now().Add(f.settings.ScanTime))
+	stoppedAt, err := c.run(ctx, time.Now().Add(f.settings.ScanTime))
 	stats := c.sum.Stats()
-	stats.ArchivedRuns, stats.Complete, stats.Waits = c.archived, reached == nil, c.waits
-	if since := cmp.Or(reached, filter.Since); since != nil {
+	stats.ArchivedRuns, stats.Complete, stats.Waits = c.archived, stoppedAt == nil, c.waits
+	if since := cmp.Or(stoppedAt, filter.Since); since != nil {
 		stats.Since = *since
 	}
 	return stats, f.state.StopIfDamaged(err)
 }
 
-// statsRequest is one request for statistics.
+// statsRequest is one request for statistics. Its scan finds the runs and their tallies, in the search index if it can. The
+// scan's pace makes it rest from time to time, to limit its use of the processors.
 type statsRequest struct {
 	*scan
 	filter   *event.RunFilter
 	sum      *projection.Statistics
-	archived uint64
+	archived uint64 // the runs that were left out, because the archive could not be read
 	waits    map[event.WaitReason]uint64
 	may      *event.Readable
 	// followed has for each thread the oldest run whose later runs were read for results. It is nil if the filter
@@ -53,7 +57,7 @@ type statsRequest struct {
 }
 
 // run counts the runs. If the time is not enough for all, it returns when the oldest counted run started.
-func (c *statsRequest) run(ctx context.Context, deadline time.Time) (reached *event.Time, err error) {
+func (c *statsRequest) run(ctx context.Context, deadline time.Time) (stoppedAt *event.Time, err error) {
 	after, err := untilCursor(c.finder.state, c.filter.Until)
 	if err != nil {
 		return nil, err
@@ -71,7 +75,8 @@ func (c *statsRequest) run(ctx context.Context, deadline time.Time) (reached *ev
 			return &oldest, nil
 		}
 		oldest = r.startedAt
-		// The run was reached through its row in the index, and so will the next ones be. Read their tallies with one access.
+		// A run without a head was found through its row in a catalog (r.cat), which is a file of the search index. The next
+		// runs will be found there, too. So read the tallies of the whole catalog with one access.
 		if r.head.Run == nil {
 			_ = r.cat.ReadDetails() // after an error, each row is tried alone
 		}
@@ -85,6 +90,8 @@ func (c *statsRequest) run(ctx context.Context, deadline time.Time) (reached *ev
 	return nil, nil
 }
 
+// add adds one run to the statistics, unless it was deleted or the filter for a tool excludes it. The error is errSkipped if the
+// run cannot be read from the archive.
 func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	tally, threadID, err := c.tally(ctx, r)
 	if tally == nil {
@@ -105,12 +112,14 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 		c.sum.Add(tally, thread, r.status, r.isImported())
 		c.countWait(r)
 	}
+	// Keep this run's late results for the older runs, which are counted next. With c.followed, follow has that job.
 	if c.followed == nil {
 		c.sum.AddLateResults(tally, thread)
 	}
 	return nil
 }
 
+// countWait counts why an open run has no host, if it has none.
 func (c *statsRequest) countWait(r *foundRun) {
 	if r.status != event.StatusRunning {
 		return
@@ -127,17 +136,17 @@ func (c *statsRequest) countWait(r *foundRun) {
 // in the next one.
 const runsAfterCall = 10
 
-// follow counts the tool results that the runs after r in its thread have for earlier calls. It ignores the filter, because
+// follow counts the tool results that the runs after run in its thread have for earlier calls. It ignores the filter, because
 // a call has failed whichever run says so.
 func (c *statsRequest) follow(ctx context.Context, run *foundRun) error {
 	if exists, err := c.readHead(run); !exists {
 		return err
 	}
-	r := run.head
-	last, followed := c.followed[r.Thread]
-	c.followed[r.Thread] = r.Ordinal
+	head := run.head
+	last, followed := c.followed[head.Thread]
+	c.followed[head.Thread] = head.Ordinal
 	var later []*projection.Tally
-	for next, err := range read.ListRuns(ctx, c.finder.state, event.RunQuery{ThreadID: r.Thread, Ascending: true}, r.SID, nil) {
+	for next, err := range read.ListRuns(ctx, c.finder.state, event.RunQuery{ThreadID: head.Thread, Ascending: true}, head.SID, nil) {
 		if err == nil {
 			err = c.pace.step(ctx)
 		}
@@ -161,7 +170,7 @@ func (c *statsRequest) follow(ctx context.Context, run *foundRun) error {
 	}
 	// The statistics need the late results of the newest run first.
 	for _, tally := range slices.Backward(later) {
-		c.sum.AddLateResults(tally, r.Thread)
+		c.sum.AddLateResults(tally, head.Thread)
 	}
 	return nil
 }

@@ -29,5 +29,5 @@ func (e *notFoundWithAdvice) Error() string { return e.refusal.Error() + "; to c
 
 func (e *notFoundWithAdvice) Unwrap() error { return e.cause }
 
-// Problem implements coded.
+// Problem gives package response the code and the fields for the error response. They are those of the refusal.
 func (e *notFoundWithAdvice) Problem() (code string, fields any) { return e.refusal.Code(), e.refusal }

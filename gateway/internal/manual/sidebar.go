@@ -50,6 +50,8 @@ var allGroups = sync.OnceValues(func() (groups []group, err error) {
 	return groups, nil
 })
 
+// addToLast puts a page into the last group, and removes it from the earlier ones. A page that is there already keeps its
+// position.
 func addToLast(groups []group, p page) {
 	last := &groups[len(groups)-1]
 	if slices.ContainsFunc(last.pages, hasFile(p.file)) {

@@ -10,15 +10,23 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 )
 
+// A run can end with an interrupt that asks a person to approve a tool call. The person's decision arrives in the RUN_STARTED of
+// a later run, which this file calls started. Meanwhile, another run can have changed the call. A review checks that this has not
+// happened. It goes both ways:
+//
+//   - A decision is checked against the runs since its interrupt (reviewDecisions).
+//   - An event that lists whole calls, such as a MESSAGES_SNAPSHOT, is checked against the approvals that wait in later runs
+//     (reviewCallLists, in call_lists.go).
+
 // Reader is the part of a node's own state that compares decisions with the history of their thread.
 type Reader interface {
 	// ReviewAnswers returns an *event.InterruptNotPending if another run has replaced a decided interrupt or its call.
-	// It reads events only within admit.
+	// It reads events only inside a function that it passes to admit, which applies the node's memory budget.
 	ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 		admit func(ctx context.Context, fold func(context.Context) error) error) (event.Review, error)
-	// PrecedesApproval reports whether the approval of a call waits behind an open run.
+	// PrecedesApproval reports whether a later run of the thread has the approval of a call, and waits behind this open run.
 	PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error)
-	// ReviewCallLists returns an *event.InvalidEvent if the messages of an event change such a call.
+	// ReviewCallLists returns an *event.InvalidEvent if the messages of an event change a call with such an approval.
 	ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error)
 }
 
@@ -50,6 +58,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result
 		if err != nil || !errors.Is(res.Refusal, event.ErrStaleReview) {
 			return res, err
 		}
+		// Apply has rejected the review. Before the next one, wait until this node has all committed entries.
 		if err := p.State.Freshen(ctx); err != nil {
 			return event.Result{}, err
 		}
@@ -66,6 +75,8 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error
 	if err := p.State.Freshen(ctx); err != nil {
 		return err
 	}
+	// An append names no thread. Take that of its run. If the append creates the run, the thread is in the event, or else has
+	// the run's id.
 	if thread == "" {
 		head, err := p.State.Runs.RunHead(ctx, run)
 		if err != nil && !errors.Is(err, event.ErrRunNotFound) {
@@ -81,7 +92,7 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error
 	return err
 }
 
-// admit calls fold within the limits of [flow.Folds].
+// admit calls fold, a function that reads events, within the node's memory budget for such reads: see [flow.Folds].
 func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) error {
 	free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
 	if err == nil {
@@ -90,7 +101,8 @@ func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) 
 	return err
 }
 
-// Needed reports whether an append must go through [Proposer.Propose]. If that is unknown, Propose reports the cause.
+// Needed reports whether an append must go through [Proposer.Propose]. That is so if it has a decision to review, or if it lists
+// calls while an approval waits behind its run (threadAtRisk). If that is unknown, Propose reports the cause.
 func (p *Proposer) Needed(ctx context.Context, a *event.Append) bool {
 	thread, err := p.threadAtRisk(ctx, a.Run, a.Events)
 	return err != nil || thread != "" || firstToReview(a.Events) != nil

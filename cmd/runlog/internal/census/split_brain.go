@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
+// A Census has the response of each server to a request for its view of the cluster: the cluster's id, its leader and its
+// members. This file finds views that cannot come from one cluster.
+
 // SplitError reports a split brain: the given servers do not share one log.
 type SplitError struct{ Finding string }
 
@@ -74,7 +77,8 @@ func leadsWithout(a, b *client.Cluster) bool {
 	return !member || IsCopy(a, b)
 }
 
-// IsCopy reports whether the node that has sent view runs twice, and the cluster uses the other process.
+// IsCopy reports whether the node that has sent view runs twice, and the cluster uses the other process. A node gets a random
+// Instance at each start, which tells the two processes apart.
 func IsCopy(cluster, view *client.Cluster) bool {
 	known, _ := Member(cluster, view.Node)
 	self, _ := Member(view, view.Node)
