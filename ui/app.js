@@ -14,10 +14,14 @@ const icon = new URL("./icon.svg", import.meta.url).pathname;
 
 const noticeMs = 6000;
 
-/** @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string}} */
+/**
+ * What the page shows. `view` draws the main content, and `drawn` is called after each drawing. `live` says whether the
+ * view's live data is connected. An `error` replaces the view, and a `notice` is shown beside it for a few seconds.
+ * @type {{view?: () => Drawn, drawn?: () => void, live?: boolean, error?: unknown, notice?: string}}
+ */
 const state = {};
 
-/** @type {Frame} */
+/** @type {Frame} what each view gets in order to draw itself, and to report errors */
 const frame = {
   id: decode(id),
   query: new URLSearchParams(location.search),
@@ -46,6 +50,7 @@ const frame = {
   },
   fail(error) {
     console.info(error);
+    // A view that is shown already survives a temporary error.
     if (state.view && isTemporary(error)) {
       frame.notice(isArchiveError(error) ? error.message : "The node does not respond at the moment. Try it again.");
       return;
@@ -156,6 +161,7 @@ const views = {
 
 listenForSlash();
 frame.draw();
+// The cluster view uses no permissions, so it does not wait for them.
 if (Object.hasOwn(views, section))
   Promise.all([views[section](), section === "cluster" || loadPermissions()])
     .then(([view]) => view.open(frame))

@@ -8,6 +8,7 @@ import { count, number, roundDuration } from "./text/format.js";
 /** @import { Archive, Frame } from "./types.d.ts" */
 
 /**
+ * A node with `holdsLevel` runs with --hold-level, which keeps new features off after an upgrade to allow a downgrade.
  * @typedef {{id: string, http: string, role: string, voter: boolean, appliedIndex: number, lag: number, stateHash?:
  *   string, version?: string, holdsLevel?: boolean}} Node
  */
@@ -28,9 +29,9 @@ export async function open(frame) {
   /** @type {Retention | null} */
   let retention;
   /** @type {Archive | null} */
-  let archived;
+  let archiveStatus;
   const load = async () => {
-    [cluster, readiness, retention, archived] = await Promise.all([
+    [cluster, readiness, retention, archiveStatus] = await Promise.all([
       get("/v1/cluster"),
       // A node that is not ready responds with 503.
       get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : null)),
@@ -53,7 +54,7 @@ export async function open(frame) {
         class="wide">Version</th></tr></thead>
       <tbody>${cluster.nodes.map(node)}</tbody></table>
     ${readiness ? readinessSection(readiness) : nothing}
-    ${archived ? archive(archived) : nothing}
+    ${archiveStatus ? archive(archiveStatus) : nothing}
     ${retention ? html`<p class="dim">${retentionText(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`,
   );
   setInterval(() => {

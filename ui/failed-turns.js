@@ -9,6 +9,7 @@ import { turnsOf } from "./thread-branch.js";
 export class FailedTurns {
   /** The failed and lost runs among the visible messages, the newest first. Runs that were retried are left out. */
   runs;
+  /** By the id of each visible run: `next` is the id of the first message after that run's messages. */
   #turns;
 
   /**

@@ -5,7 +5,8 @@ import { send } from "./api/request.js";
 /** @import { Frame } from "./types.d.ts" */
 
 /**
- * A link cannot send the key or ticket. So the web UI gets the text itself, and gives it to the browser as a file.
+ * A plain link cannot send the header with the user's credential. So the web UI fetches the text itself, and gives it
+ * to the browser as a file.
  * @param {Frame} frame
  * @param {string} path of a route that serves Markdown
  * @param {string} name of the file, without its extension

@@ -25,6 +25,7 @@ export function metadataChips(metadata, list, except) {
   if (fields.length === 0) return nothing;
   const chips = fields.slice(0, maxChips).map(({ name, text }) => {
     const filter = new URLSearchParams([[`metadata.${name}`, text]]);
+    // An older cluster cannot filter by metadata, so there the chip is no link.
     return html`<li><a href=${isUpgraded() ? `${list}?${filter}` : nothing}>${name} <b>${text}</b></a></li>`;
   });
   return html`<ul class="metadata" aria-label="Metadata">${chips}
@@ -32,13 +33,14 @@ export function metadataChips(metadata, list, except) {
 }
 
 /**
- * Returns the fields that have a short name and a short string, number or boolean.
+ * Returns the fields by which the API can filter: those with a short name and a short string, number or boolean.
  * @param {Metadata} metadata
  */
 function shortFields(metadata) {
   const bytes = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
   return Object.entries(metadata).flatMap(([name, value]) => {
     const text = typeof value === "string" ? value : JSON.stringify(value);
+    // Not an array, an object or null.
     const isScalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
     return isScalar && bytes(name) <= 128 && bytes(text) <= 256 ? [{ name, text }] : [];
   });

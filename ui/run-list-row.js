@@ -18,8 +18,9 @@ const silentAfterMs = 10_000;
  */
 export function runRow(r, changed, error) {
   const silenceMs = Date.now() - r.updatedAt;
-  const ms = lasted(r, Date.now());
+  const durationMs = lasted(r, Date.now());
   const detail = waitDetail(r);
+  // A run that was created without a thread has its own id as that of the thread. A link would only repeat it.
   const threadLink =
     r.threadId === r.runId
       ? nothing
@@ -35,6 +36,6 @@ export function runRow(r, changed, error) {
       ${error ? html`<div title=${error}>${error}</div>` : nothing}</td>
     ${summaryCells(r.summary)}
     <td class="number wider">${number(r.tail)}</td>
-    <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
+    <td class="number wide">${durationMs === undefined ? html`<span class="dim">–</span>` : duration(durationMs)}</td>
     <td>${isSilent ? html`<span class="warn">silent for ${roughly(silenceMs)}</span>` : ago(r.updatedAt)}</td></tr>`;
 }

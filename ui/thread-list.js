@@ -39,13 +39,19 @@ class ThreadListView {
   #threads;
   /** @type {string | undefined} */
   #nextPagePath;
-  /** @type {Run[]} the runs that match a filter by metadata */
+  /**
+   * A filter by metadata can also match the runs of a thread. Such threads get a second table, below the first.
+   * @type {Run[]} the runs that match
+   */
   #matchingRuns = [];
+  /** Rises with each change of the filters, so that a late response for the old filters is dropped. */
   #filterVersion = 0;
 
   /** @param {Frame} frame */
   constructor(frame) {
     this.frame = frame;
+    // The options of Filters: no extra chips (`labels`), an input of this view for `prefix` (`controlled`), no threads
+    // of child runs by default, and no limit on the period by default (`usual`).
     const route = { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" };
     this.filters = new Filters(frame.query, route, () => this.#filtersChanged());
   }
@@ -114,6 +120,7 @@ class ThreadListView {
   }
 
   #emptyText() {
+    // A page can be empty and still have a next one, in which older threads may match.
     if (this.#nextPagePath) return "None of the newest threads matches.";
     return this.frame.query.size > 0 ? "No thread matches." : "No thread yet.";
   }

@@ -1,4 +1,5 @@
-// Reads what the thread view shows: the thread, the messages of one branch, and the summaries of its runs.
+// Reads what the thread view shows: the thread, the messages of one branch, and the summaries of its runs. A branch is
+// the chain of runs that leads to one run. A run's summary is its title with its counts of tool calls and tokens.
 import { inTurnOrder, readBranch } from "./thread-branch.js";
 import { get, getExact, threadPath } from "./api/request.js";
 import { InterruptCalls } from "./interrupts/tool-call-loader.js";
@@ -29,6 +30,7 @@ export class ThreadLoader {
     /** @type {Thread} */
     const thread = await getExact(`${this.path}?messages=false`);
     thread.interrupts = await this.calls.addTo(thread);
+    // Without a chosen head, the branch ends with the last run that had its turn. Queued and skipped runs had none.
     const lastRunId = this.head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId;
     return { thread, branch: await readBranch(lastRunId, this.#maxMessages) };
   }

@@ -16,6 +16,7 @@ import { status } from "./wait-status.js";
  */
 export function runTable(runs, summaries, undecided) {
   const rows = runs.map((run) => {
+    // If the node has sent no count for the run, its undecided interrupts are counted here.
     const pendingInterrupts = run.pendingInterrupts ?? undecided.filter((entry) => entry.runId === run.runId).length;
     return runRow(run, summaries?.get(run.runId), pendingInterrupts);
   });
@@ -42,7 +43,10 @@ function runRow(run, summary, pendingInterrupts) {
     <td>${status({ ...run, pendingInterrupts })}</td><td>${ago(run.updatedAt)}</td></tr>`;
 }
 
-/** @param {(Summary | undefined)[]} summaries of all runs */
+/**
+ * Returns a text such as "3 runs · 5 tool calls · ". It ends with a separator, because a link follows it.
+ * @param {(Summary | undefined)[]} summaries of all runs
+ */
 export function totals(summaries) {
   const calls = summaries.reduce((total, s) => total + (s?.toolCalls ?? 0), 0);
   return (

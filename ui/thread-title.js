@@ -8,6 +8,7 @@ import { post, threadPath } from "./api/request.js";
 
 export class Title {
   #editing = false;
+  /** Whether the next drawing selects the text of the input, because the form has just opened. */
   #focus = false;
 
   /**
@@ -25,6 +26,7 @@ export class Title {
     const heading = title
       ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>`
       : html`<h1>${threadId}</h1>`;
+    // Renaming needs a cluster that stores the metadata of threads, the permission `create`, and a thread with a run.
     if (!isUpgraded() || !may("create", { threadId }) || runs.length === 0) return heading;
     const renameControl = !this.#editing
       ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`

@@ -1,4 +1,9 @@
-// The thread view: one branch of the conversation, with the thread's runs and interrupts.
+// The thread view: one branch of the conversation, with the thread's runs and interrupts. Editing a message or
+// regenerating a reply forks a thread into branches. `?head=RUN` chooses the branch that ends with that run, and
+// without it the view shows the newest one.
+//
+// "Summary" has two meanings here. A run's summary is its title with its counts of tool calls and tokens. A summary
+// message (`isSummary`) is a text that the model gets instead of the older messages of a long chat.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { inTurnOrder, isSummary, startOfView, Versions } from "./thread-branch.js";
 import { FailureCauses } from "./list-failure-causes.js";
@@ -25,7 +30,8 @@ import { runTable, totals } from "./thread-runs.js";
 
 const pollMs = 3000;
 
-const viewMark = html`<p class="turning" role="note"
+/** Stands above the oldest message that the model still gets in full. */
+const modelViewNote = html`<p class="turning" role="note"
   data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
 
 /** @param {Frame} frame */
@@ -52,7 +58,9 @@ class ThreadView {
     this.thread = thread;
     this.branch = branch;
     this.causes = new FailureCauses(frame.draw);
+    // `want(key)` returns the last loaded value, and loads again if the key is new. These two keys serve only for that.
     this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
+    // The id of the oldest message that the model still gets in full.
     this.viewStart = new LatestRequest((/** @type {string} */ _) => startOfView(this.branch), frame.draw, frame.fail);
     this.reloadSoon = throttled(() => this.#load(), frame.fail);
     this.cards = new InterruptCards(frame, this.reloadSoon);
@@ -96,11 +104,13 @@ class ThreadView {
     const { frame, thread, branch } = this;
     const interrupts = interruptEntries(thread.interrupts, frame.id, branch.messages);
     const undecided = interrupts.filter((entry) => !isDecided(entry));
-    const current = undecided.filter((entry) => entry.status === "pending" || entry.runId === thread.runs[0]?.runId);
-    // The summaries are read again when a run begins or ends.
+    // The undecided interrupts are pending or expired. An expired one gets a card only if it belongs to the newest run.
+    const withCards = undecided.filter((entry) => entry.status === "pending" || entry.runId === thread.runs[0]?.runId);
+    // The summaries of the runs are read again when a run begins or ends.
     const summaries = this.summaries.want(thread.runs.map((run) => run.runId + run.status).join());
     const conversation = this.#conversation(summaries?.runs ?? thread.runs);
-    // A thread without messages counts as a job only after a run has ended. Until then, it can be a new chat.
+    // A job is background work without messages. Its attribute `data-silent` hides the empty transcript. A thread
+    // counts as a job only after a run has ended. Until then, it can be a new chat.
     const isJob = branch.messages.length === 0 && inTurnOrder(thread.runs).some((run) => run.ended);
     const runs = runTable(thread.runs, summaries?.byRun, undecided);
     return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${isJob}>
@@ -108,7 +118,7 @@ class ThreadView {
       ${metadataChips(thread.metadata, "/ui/threads", "title")}
       <div class="now"><p class="dim">${summaries?.complete ? totals([...summaries.byRun.values()]) : nothing}
         <a href="/ui/stats?${new URLSearchParams({ threadId: frame.id, last: "all" })}">By tool and model</a></p></div>
-      ${this.cards.draw(current)}
+      ${this.cards.draw(withCards)}
       <div class="columns" data-tab="thread">
         ${conversation}
         <div class="panel" tabindex="0">${decidedList(interrupts.filter(isDecided))}${runs}</div>
@@ -136,22 +146,25 @@ class ThreadView {
     const { thread, branch, causes } = this;
     const { messages, messagesOmitted: omitted = 0, messageRunIds = [] } = branch;
     const versions = new Versions(branch, runs);
-    const summaryKey = messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join();
-    const viewStartId = this.viewStart.want(summaryKey);
+    const summaryMessagesKey = messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join();
+    const modelViewStart = this.viewStart.want(summaryMessagesKey);
     const failed = new FailedTurns(branch, runs);
+    // Starts to load the errors of the failed runs, which the notes about failed turns show.
     causes.read(failed.runs);
     const messageList = transcript({
       messages,
       omitted,
       tools: [],
       statuses: statusesInThread(thread, branch),
+      // `transcript` expects one run. This stand-in only tells it whether more events can come.
       run: /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }),
       now: Date.now(),
       runIds: new Map(messageRunIds.map((runId, i) => [messages[i].id, runId])),
       above: (m) =>
-        html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === viewStartId ? viewMark : nothing}`,
+        html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
       more: () => this.#loadOlderMessages(),
     });
+    // `above("")` draws the notes that come after the last message.
     return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
       ${this.#missingRunNote()}
       ${messageList}

@@ -36,8 +36,9 @@ export const awaited = (reason) => (Object.hasOwn(waits, reason) ? waits[reason]
 export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
 
 /**
- * The status of a run. An open run without a host does not look like one that works, and a run whose interrupts are
- * closed does not look like one that waits.
+ * Draws the status of a run as a pill. Two statuses of the API would mislead, so they get other words:
+ *   - A "running" run can be without a host. Then the pill says what the run waits for.
+ *   - A run that has ended with interrupts stays "waiting" after they are closed. Then it says "interrupt closed".
  * @param {Run} run
  */
 export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
@@ -48,6 +49,7 @@ export function status({ status, ended, wait, skipped, takenBy, pendingInterrupt
       title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
   if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for a decision</span>`;
   if (ended || !wait) {
+    // `takenBy`: the run was queued, and another run of its thread has taken over its messages.
     if (takenBy) return pill("taken");
     return pill(skipped ? "skipped" : status);
   }
@@ -60,11 +62,13 @@ export function status({ status, ended, wait, skipped, takenBy, pendingInterrupt
  */
 export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
   if (!ended && lease?.state === "lapsed") return "its host is silent";
+  // A deferred child runs only if its caller ends with one of the statuses in `deferOn`.
   if (wait?.for === "caller" && deferOn) return `runs if ${either(deferOn)}`;
   if (wait?.until) {
-    let words = "at most";
-    if (wait.for === "time") words = epoch > 0 ? "continues in" : "starts in";
-    return `${words} ${counting(wait.until - Date.now())}`;
+    let prefix = "at most";
+    // At epoch 0, no host has had the run yet.
+    if (wait.for === "time") prefix = epoch > 0 ? "continues in" : "starts in";
+    return `${prefix} ${counting(wait.until - Date.now())}`;
   }
   return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
 }
@@ -113,7 +117,8 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
 }
 
 /**
- * How the queue treats a run.
+ * The lines about a job's options. With `keepWaiting`, a run has no takeover window, which is the time without a host
+ * after which the cluster ends it as lost.
  * @param {Run} run
  */
 export const jobFacts = ({ scheduledAt, priority, keepWaiting, ended }) =>

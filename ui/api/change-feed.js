@@ -9,8 +9,8 @@ const minPauseMs = 200;
 const maxPauseMs = 10_000;
 
 /**
- * Calls onChange for each change from now on. It returns when the first position is known: what the web UI reads after
- * that, together with the changes, misses nothing.
+ * Calls onChange for each change from now on. It returns as soon as it knows the current end of the feed. Load a list
+ * only after that, so that no change falls between the list and the feed.
  * @param {Frame} frame
  * @param {(change: Change) => void} onChange
  */
@@ -24,13 +24,13 @@ export async function followChanges(frame, onChange) {
         onChange(data);
       }
     },
-    frame.live,
+    frame.live, // shows whether the stream is connected
   ).catch(frame.fail);
 }
 
 /**
  * Returns a function that schedules a call of load. Calls during the pause share one load. The pause is ten times as
- * long as the last load took, within limits, so a busy cluster does not get more requests.
+ * long as the last load took, within limits, so a slow cluster gets fewer requests. A hidden tab skips the load.
  * @param {() => Promise<void>} load
  * @param {(error: unknown) => void} fail
  */

@@ -56,8 +56,8 @@ export class LatestRequest {
         this.changed();
       } catch (e) {
         this.fail(e);
-        if (isTemporary(e)) await new Promise((reload) => setTimeout(reload, retryMs));
-        else this.key = key;
+        if (isTemporary(e)) await new Promise((resolve) => setTimeout(resolve, retryMs));
+        else this.key = key; // counts as loaded, so that a permanent error is not requested again
       }
     }
     this.#busy = false;
@@ -73,7 +73,7 @@ export class LatestRequest {
 export function paced(load) {
   let earliest = 0;
   return async () => {
-    await new Promise((next) => setTimeout(next, earliest - performance.now()));
+    await new Promise((resolve) => setTimeout(resolve, earliest - performance.now()));
     const start = performance.now();
     const value = await load();
     const end = performance.now();

@@ -1,5 +1,9 @@
 // What the user's credential and the cluster's level allow. The web UI uses it only to leave out what cannot work. The
 // node decides each request.
+//
+// A credential is an access key, or a short-lived ticket that a key has signed. Its "grants" say what it may do, and to
+// which threads or runs. A cluster's "level" is the version of the rules that all its nodes use. It rises with
+// upgrades.
 import { get } from "./request.js";
 
 /** @import { Caller, Creator } from "../types.d.ts" */
@@ -16,7 +20,7 @@ export const changesLevel = 12;
 /** The first level with retries from a step, and with the filters children and minDurationMs. */
 export const lifetimesLevel = 13;
 
-/** @type {Caller} */
+/** @type {Caller} the response of GET /v1/access. `open` means that the node has no access control */
 let caller = { open: true };
 
 /**
@@ -30,6 +34,7 @@ export async function loadPermissions() {
   caller = await get("/v1/access");
   if (caller.open) return;
   // If the keys cannot be listed, the web UI shows their ids instead of their names.
+  // Only a ticket has a subject (`sub`), the name of its user. With such a ticket, the list is not requested.
   /** @type {{keys: {id: string, name?: string}[]}} */
   const { keys } = caller.sub ? { keys: [] } : await get("/v1/keys").catch(() => ({ keys: [] }));
   keyNames = new Map(keys.map(({ id, name }) => [id, name]));

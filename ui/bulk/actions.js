@@ -11,11 +11,11 @@ import { Problem, runPath, send } from "../api/request.js";
 
 /**
  * @typedef {object} Action
- * @property {string} verb
+ * @property {string} verb the label of its button
  * @property {string} done the word for a run that it has changed
  * @property {string} needless the words for a run that did not need it
- * @property {string} effect
- * @property {boolean} [leavesInterrupts] unless the user includes them
+ * @property {string} effect the explanation in the dialog that asks for confirmation
+ * @property {boolean} [leavesInterrupts] the dialog offers to cancel open interrupts, too. By default they stay
  * @property {string[]} statuses of the runs that it can change
  * @property {(runs: ListedRun[], query: URLSearchParams) => ListedRun[][]} rounds
  *   selects the runs to change, and groups them into rounds. A round ends before the next begins
@@ -44,12 +44,14 @@ export const actions = [
     effect:
       "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller.",
     rounds: retryRounds,
+    // 201 means a new retry. With 200, the retry existed already.
     send: async (runId) => (await request(runId, "retry", {})) === 201,
   },
 ];
 
 /**
- * The statuses of an action that a filter lets through. Only an open run waits.
+ * Returns those of an action's statuses that the list's filter lets through. The filter `status` allows only that
+ * status. The filter `wait` allows only "running", because it selects open runs without a host.
  * @param {Action} action
  * @param {URLSearchParams} query
  */
@@ -62,6 +64,7 @@ export const statusesOf = (action, query) =>
  * @param {ListedRun[]} runs
  */
 function cancelRounds(runs) {
+  // Deferred children (`deferOn`) clean up after their caller, so they are not cancelled.
   const chosen = runs.filter((run) => !run.deferOn);
   const ids = new Set(chosen.map((run) => run.runId));
   const roundOf = (/** @type {ListedRun} */ run) => {
@@ -74,6 +77,7 @@ function cancelRounds(runs) {
 
 /** @type {Action["send"]} */
 function cancelRun(runId, withInterrupts) {
+  // `questions` is the API's word for interrupts.
   const body = { reason: "cancelled on the web page", questions: withInterrupts || undefined };
   return request(runId, "cancel", body).then(
     () => true,
@@ -85,7 +89,8 @@ function cancelRun(runId, withInterrupts) {
 }
 
 /**
- * Retries need only one round, the oldest run first.
+ * Retries need only one round, the oldest run first. A run is left out if its retry is in the list, too. So is a child,
+ * which continues with the retry of its caller, unless the user has filtered for the children of one run.
  * @param {ListedRun[]} runs
  * @param {URLSearchParams} query
  */
@@ -98,11 +103,11 @@ function retryRounds(runs, query) {
 /**
  * Posts to a route of a run, and returns the status of the response.
  * @param {string} runId
- * @param {string} what
+ * @param {string} route the last part of the path
  * @param {object} body
  */
-async function request(runId, what, body) {
-  const response = await send(`${runPath(runId)}/${what}`, {
+async function request(runId, route, body) {
+  const response = await send(`${runPath(runId)}/${route}`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(body),

@@ -1,4 +1,8 @@
 // What has happened to each tool call of a transcript. A call that has not run must never look as if it had.
+//
+// A call that needs approval involves two runs. The first makes the call, and ends with an interrupt (its `runId`). A
+// later run brings the person's decision (its `byRunId`), and executes the call if it is approved. An `Approval` is the
+// newest interrupt about a call, whether it is pending, approved or denied.
 import { approvalsOf } from "./call-approvals.js";
 
 /** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */
@@ -19,6 +23,7 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
     messages.flatMap((m, i) => (m.role === "tool" ? [[m.toolCallId, { ...m, runId: messageRunIds[i] }]] : [])),
   );
   const approvals = approvalsOf(calls, interrupts);
+  // The interrupts whose decision a host is carrying out now.
   const resumed = interrupts.filter(({ byRunId }) => byRunId && working.has(byRunId));
 
   /**
@@ -29,27 +34,30 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
     const approval = approvals.get(id);
     const result = results.get(id);
     if (result) return statusWithResult(result, approval, working);
+    // A call without a result runs if a host works on the run that made it, or on a run that has resumed its interrupt.
     const isRunning = working.has(runId) || resumed.some((entry) => entry.runId === (approval?.runId ?? runId));
-    return withoutApproval(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
+    return statusIfNotApproved(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
   }
   return new Map(calls.map((call) => [call.id, statusOf(call)]));
 }
 
 /**
- * An interrupt reopens if the run with its decision fails. So a result can belong to an earlier decision than the
- * newest one.
+ * Returns the status of a call that has a result. An interrupt reopens if the run with its decision fails. So a result
+ * can belong to an earlier decision than the newest one.
  * @param {Message & {runId?: string}} result
  * @param {Approval | undefined} approval
- * @param {Set<string>} working
+ * @param {Set<string>} working from workingRuns
  * @returns {CallStatus}
  */
 function statusWithResult(result, approval, working) {
   const status = statusOfResult(result);
   if (!approval?.byRunId || status === "interrupted") return status;
   if (result.runId !== approval.byRunId) {
+    // For example, the call was denied, that run failed, and now the call is approved. The old result no longer counts.
     const isApprovedNow = status === "denied" && !approval.isDenied && working.has(approval.byRunId);
     return isApprovedNow ? "running" : status;
   }
+  // `guardsCall` means that the call runs only after an approval. After a denial, its result can only report that.
   return approval.isDenied && approval.guardsCall ? "denied" : status;
 }
 
@@ -67,7 +75,7 @@ export function statusesInRun(interrupts, messages) {
     calls.map((call) => ({ ...call, runId: interrupts[0]?.runId })),
     interrupts,
   );
-  return new Map(calls.map(({ id }) => [id, withoutApproval(approvals.get(id))]));
+  return new Map(calls.map(({ id }) => [id, statusIfNotApproved(approvals.get(id))]));
 }
 
 /**
@@ -81,11 +89,11 @@ export function statusOfResult({ metadata, error }) {
 }
 
 /**
- * The status of a call that nobody has approved.
+ * Returns "approval" for a call that waits for a decision, "denied" after a denial, and otherwise undefined.
  * @param {Approval | undefined} approval
  * @returns {CallStatus | undefined}
  */
-function withoutApproval(approval) {
+function statusIfNotApproved(approval) {
   if (approval?.status === "pending") return "approval";
   return approval?.isDenied ? "denied" : undefined;
 }
@@ -100,6 +108,7 @@ function workingRuns({ activeRun, runs }) {
   const ids = new Set();
   if (!activeRun) return ids;
   const { wait, epoch } = activeRun;
+  // `wait` is set while the run has no host. An epoch above 0 means that it has had one, so it has started.
   const isWorking = !wait || (epoch > 0 && ["time", "message", "calls"].includes(wait.for));
   if (!isWorking) return ids;
   /** @type {string | undefined} */

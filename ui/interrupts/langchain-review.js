@@ -1,5 +1,8 @@
-// The interrupts of LangChain's HumanInTheLoopMiddleware. Their `message` is JSON with one or more calls, and one
-// approval covers all.
+// Reads the tool calls out of an interrupt of LangChain's HumanInTheLoopMiddleware, which asks a person to review them.
+// One approval covers all its calls. The interrupt's `message` is JSON in one of two shapes:
+//   one call:  {"type": "tool_approval", "tool_call_id", "name", "args", "description"}
+//   a list:    {"action_requests": [{"name", "args", "description"}], "review_configs": [{"action_name", ...}]}
+// `review_configs` says which decisions each tool allows. The first shape allows all.
 import { indent, valuesIn } from "../text/json.js";
 
 /** @import { Interrupt, InterruptEntry } from "../types.d.ts" */
@@ -7,7 +10,7 @@ import { indent, valuesIn } from "../text/json.js";
 /**
  * @typedef {object} ReviewedCall
  * @property {string} name
- * @property {string} arguments JSON with the digits that were sent
+ * @property {string} arguments the original JSON text, because JSON.parse would round large numbers
  * @property {string} description
  * @property {boolean} allowsApproval
  * @property {boolean} allowsDenial
@@ -17,7 +20,7 @@ import { indent, valuesIn } from "../text/json.js";
 
 /**
  * Returns the calls of such an interrupt. Any other one has none, so its message is shown as text.
- * @param {Interrupt} asked
+ * @param {Interrupt} entry
  * @returns {ReviewedCall[]}
  */
 export function reviewedCalls({ interrupt: { message } }) {
@@ -59,15 +62,15 @@ function callIn(json, allows) {
 }
 
 /**
- * Returns the text of a field of an object, or throws.
+ * Returns the original JSON text of a field's value, or throws.
  * @param {string} json
  * @param {string} name
  */
 function fieldIn(json, name) {
-  const values = valuesIn(json);
-  const at = values.findLastIndex((text, i) => i % 2 === 0 && JSON.parse(text) === name);
-  if (at < 0) throw new TypeError(`the field ${name} is missing`);
-  return values[at + 1];
+  const namesAndValues = valuesIn(json); // [name, value, name, value, ...]
+  const nameIndex = namesAndValues.findLastIndex((text, i) => i % 2 === 0 && JSON.parse(text) === name);
+  if (nameIndex < 0) throw new TypeError(`the field ${name} is missing`);
+  return namesAndValues[nameIndex + 1];
 }
 
 /**

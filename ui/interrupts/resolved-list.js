@@ -11,7 +11,7 @@ import { visibleCalls } from "./langchain-review.js";
 /** How many characters of arguments and of a decision are shown. */
 const maxCharacters = 1000;
 
-/** @param {Interrupt} asked */
+/** @param {Interrupt} entry */
 export const isDecided = ({ status }) => status === "resolved" || status === "cancelled";
 
 /** @param {InterruptEntry[]} entries */

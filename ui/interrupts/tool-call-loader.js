@@ -22,9 +22,10 @@ export class InterruptCalls {
    * @param {Thread} thread
    */
   async addTo({ interrupts }) {
-    if (!isUpgraded()) return interrupts;
+    if (!isUpgraded()) return interrupts; // an older cluster has no list of all interrupts
     const sharesCall = (/** @type {Interrupt} */ entry) =>
       interrupts.some((other) => other !== entry && other.interrupt.toolCallId === entry.interrupt.toolCallId);
+    // An undecided interrupt always needs its call. A decided one needs it only if another has the same call id.
     const lacking = interrupts.filter(
       (entry) =>
         entry.interrupt.toolCallId && !this.#calls.has(keyOf(entry)) && (!isDecided(entry) || sharesCall(entry)),

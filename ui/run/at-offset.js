@@ -30,7 +30,10 @@ export async function momentAt(id, offset, maxMessages) {
   return { offset, run, messages: transcript.messages, omitted: transcript.messagesOmitted, tools: history.toolCalls };
 }
 
-/** Events that change neither messages nor tool calls. The CUSTOM event of an inbox is an exception. */
+/**
+ * Events that change neither messages nor tool calls. The CUSTOM event "runlog.taken" is an exception: it adds the
+ * queued messages that the agent has taken.
+ */
 const typesOutsideTranscript = new Set([
   "STATE_SNAPSHOT",
   "STATE_DELTA",
@@ -41,8 +44,9 @@ const typesOutsideTranscript = new Set([
 ]);
 
 /**
- * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the web UI
- * loads the new moment from the node. So the rules of AG-UI have one implementation, in the node.
+ * Adds the next event to a moment, if the event only continues a text or does not touch the transcript. For all other
+ * events it returns false, and the web UI loads the new moment from the node. So the rules of AG-UI have one
+ * implementation, in the node.
  * @param {Moment} moment
  * @param {Record} record
  */

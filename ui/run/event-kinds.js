@@ -3,27 +3,29 @@
 /** @import { Event, Message } from "../types.d.ts" */
 
 /**
- * Whether an event withdraws its message or tool call.
+ * Whether an event withdraws its message or tool call, which removes it from the transcript.
  * @param {Event} e
  */
 export const withdraws = (e) =>
   /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
 
 /**
- * Whether an event is a step record. The node does not show its content.
+ * Whether an event is a step record, in which a host stores a step for later hosts. The node does not show its content.
  * @param {Event} e
  */
 export const isStepRecord = (e) => e.type === "RAW" && e.source === "runlog.record";
 
 /**
- * What a host has let its run wait for, if an event says so.
+ * A host can release its run until something happens, and an event marks that. This returns what the run waits for,
+ * such as "time" or "message". For any other event, it returns undefined.
  * @param {Event} e
  */
 export const waitIn = (e) =>
   e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
 
 /**
- * The user's messages that an event brings from an inbox.
+ * Messages that arrive while an agent works are queued in its thread. If the agent takes them into its own run, an
+ * event brings them. This returns the user's messages in such an event, and none for any other event.
  * @param {Event} e
  * @returns {Message[]}
  */

@@ -1,5 +1,6 @@
 // The tab "Events": a virtual list of a run's events. All rows have the same height, and only the visible ones are in
-// the DOM, so a run can have a million events. Step records get no rows.
+// the DOM, so a run can have a million events. Step records, the events in which hosts store the results of steps, get
+// no rows. So the number of an event's row can be lower than its offset.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { getText, runPath } from "../api/request.js";
@@ -42,7 +43,9 @@ export class EventList {
   }
 
   /**
-   * Takes their rows from the step records among new events, and scrolls to keep the visible rows still.
+   * An event that is not loaded yet has a row. If it turns out to be a step record, that row vanishes, and the rows
+   * below move up. This removes such rows, and corrects the scroll position so that the visible rows stay where they
+   * are.
    * @param {Record[]} records
    */
   #hideStepRecords(records) {
@@ -51,12 +54,13 @@ export class EventList {
     const topmost = this.#offsetIn(Math.floor((this.#scrollTop * this.#scale) / rowHeight));
     const above = found.filter((offset) => offset < topmost).length;
     this.#stepOffsets = [...this.#stepOffsets, ...found].sort((a, b) => a - b);
+    // If `panel` has chosen the position, clearing #scrolledTo makes it scroll to the shown moment again.
     if (this.#isAutoScrolled) this.#scrolledTo = undefined;
     else if (above > 0) this.#scrollTo(this.#scrollTop - (above * rowHeight) / this.#scale);
   }
 
   /**
-   * The number of the row that has an offset, or the next event after it.
+   * The number of the row of an offset. For a step record, it is the row of the next visible event.
    * @param {number} offset
    */
   #rowOf(offset) {
@@ -64,7 +68,8 @@ export class EventList {
   }
 
   /**
-   * The offset of the event in a row.
+   * The offset of the event in a row: the row's number plus the number of step records before it. The step record with
+   * the index i has `hidden - i` rows above it. For example, if the offsets 1 and 2 are hidden, row 1 has offset 3.
    * @param {number} n
    */
   #offsetIn(n) {
@@ -100,8 +105,10 @@ export class EventList {
     if (this.#scrolledTo !== offset && (offset < tail || this.#atEnd)) {
       this.#scrolledTo = offset;
       this.#isAutoScrolled = true;
+      // Eight rows stay visible above the shown moment.
       this.#scrollTo(((this.#rowOf(offset) - 8) * rowHeight) / scale);
     }
+    // The DOM begins ten rows above the visible ones, so that scrolling up shows no gap.
     const first = Math.max(0, Math.min(total - renderedRows, Math.floor((this.#scrollTop * scale) / rowHeight) - 10));
     const offsets = Array.from({ length: Math.max(0, Math.min(renderedRows, total - first)) }, (_, i) =>
       this.#offsetIn(first + i),
@@ -112,12 +119,12 @@ export class EventList {
       scale === 1
         ? first * rowHeight
         : this.#scrollTop + (first - Math.floor((this.#scrollTop * scale) / rowHeight)) * rowHeight;
-    const here = this.#rowOf(offset) - 1;
+    const hereRow = this.#rowOf(offset) - 1; // the last event of the shown moment
     const footer = this.#picked ? this.#pickedEvent(this.#picked) : this.#hint(tail);
     const visibleRows = repeat(
       offsets,
       (o) => o,
-      (o, i) => this.#row(o, first + i, start + i * rowHeight, first + i === here),
+      (o, i) => this.#row(o, first + i, start + i * rowHeight, first + i === hereRow),
     );
     return html`<div class="events">
       <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0"
@@ -144,13 +151,13 @@ export class EventList {
    * @param {number} offset
    * @param {number} n the number of the row
    * @param {number} top
-   * @param {boolean} here
+   * @param {boolean} isHere it is the last event of the shown moment
    */
-  #row(offset, n, top, here) {
+  #row(offset, n, top, isHere) {
     const record = this.pages.get(offset);
     const colour = record ? epochColour(record.epoch) : nothing;
     const summary = record ? eventSummary(record.event) : "";
-    return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)}
+    return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(isHere)}
       .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
       <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${colour}></span>
       <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${summary}</span></div>`;
@@ -159,6 +166,7 @@ export class EventList {
   /** @param {UIEvent} e */
   #scrolled = (e) => {
     const el = /** @type {Element} */ (e.currentTarget);
+    // #scrollTo causes this event, too. A position other than the one that it has asked for comes from the user.
     if (Math.abs(el.scrollTop - Math.min(this.#scrollTop, el.scrollHeight - el.clientHeight)) > 1)
       this.#isAutoScrolled = false;
     this.#scrollTop = el.scrollTop;
@@ -167,7 +175,7 @@ export class EventList {
   };
 
   /**
-   * Scrolls after the next drawing.
+   * Scrolls two animation frames later, so that the next drawing can first give the list its new height.
    * @param {number} top
    */
   #scrollTo(top) {

@@ -52,9 +52,10 @@ export class EventPages {
   }
 
   /**
-   * Returns the next moment after an event that is neither a delta nor a step record, or the one before.
-   * @param {number} offset the present moment
-   * @param {1 | -1} step
+   * Finds where the key j or k moves the view: to the nearest moment whose last event is neither a delta nor a step
+   * record. The moment N is the run after N events, so its last event has the offset N - 1.
+   * @param {number} offset the shown moment
+   * @param {1 | -1} step forward or back
    * @param {number} tail
    */
   async beyondDeltas(offset, step, tail) {

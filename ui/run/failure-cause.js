@@ -16,8 +16,10 @@ import { attemptCount } from "./step-attempts.js";
  * @param {(name: string) => void} pick opens a step
  */
 export function cause(found, tools, pick) {
+  // If the exception came from a step, `stack` is that of the step, and `outer` that of the agent around it.
   const { step, stack, outer } = found;
   const title = headline(found);
+  // The text to copy. A stack usually contains the message already.
   const fullText = () => (stack?.includes(found.message) ? stack : [title, stack].filter(Boolean).join("\n"));
   const stackWithoutTitle = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
   return html`<section class="cause" aria-label="Cause">
@@ -42,7 +44,8 @@ function stepButton(step, tools, pick) {
 }
 
 /**
- * A stack shows its innermost lines first, and more on a click. Python has these lines at the end.
+ * Draws a stack in a small box that grows on a click. The box starts at the innermost frames, which JavaScript prints
+ * first and Python last.
  * @param {string} stack
  */
 const trace = (stack) =>

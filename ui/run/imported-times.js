@@ -9,7 +9,8 @@ import { get, runPath } from "../api/request.js";
 const maxEvents = 50_000;
 
 /**
- * Returns what `runlog import` has recorded about a run, or undefined for another run.
+ * Returns what `runlog import` has recorded about a run, or undefined for another run. The field `digest` tells this
+ * record from other metadata with the name "import".
  * @param {Run} run
  */
 export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.import : undefined);
@@ -32,10 +33,12 @@ export async function recordedTimes(run) {
   const times = [];
   while (times.length < run.tail) {
     for (const { event } of (await get(`${runPath(run.runId)}/events?from=${times.length}&limit=10000`)).events) {
+      // Times never go back. They are -1 until the first event with a timestamp.
       times.push(Math.max(milliseconds(event.timestamp), times.at(-1) ?? -1));
     }
   }
   const first = times.find((time) => time >= 0);
+  // The events before the first timestamp get that time.
   return first === undefined ? undefined : times.map((time) => Math.max(time, first));
 }
 
@@ -53,8 +56,9 @@ function milliseconds(n) {
 }
 
 /**
+ * Returns the data of the timeline with the events' own times instead of the log's.
  * @param {OutlineResponse} outline
- * @param {number[]} times
+ * @param {number[]} times from recordedTimes
  * @returns {OutlineResponse}
  */
 export const recordedOutline = ({ epochs, messages }, times) => ({
@@ -66,8 +70,9 @@ export const recordedOutline = ({ epochs, messages }, times) => ({
 });
 
 /**
+ * Returns the state of a run at an offset with the events' own times instead of the log's.
  * @param {Moment} moment
- * @param {number[]} times
+ * @param {number[]} times from recordedTimes
  * @returns {Moment}
  */
 export function recordedMoment(moment, times) {

@@ -1,4 +1,5 @@
-// Shows the input and the result of a job. A chat does not need this, because its transcript has both.
+// Shows the input and the result of a job, which is a run without a conversation. A chat does not need this, because
+// its transcript has both.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { getExact, runPath } from "../api/request.js";
 import { output } from "../text/markup.js";
@@ -15,9 +16,11 @@ const chatFields = ["tools", "context", "state", "forwardedProps"];
  * @param {Run} run
  */
 export async function inputOf({ runId, firstRunId }) {
+  // A retry uses the input of the run with which its chain of retries began, `firstRunId`.
   const { events } = await getExact(`${runPath(firstRunId ?? runId)}/events?from=0&limit=1`);
   const input = events[0]?.event.input ?? {};
   const isChat = input.messages?.length > 0 || input.resume?.length > 0;
+  // If the input is no chat's, its `chatFields` stay, unless they are empty: [], {} or null.
   const isLeftOut = (/** @type {string} */ name) =>
     shownElsewhere.includes(name) ||
     (chatFields.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name]))));
@@ -26,7 +29,8 @@ export async function inputOf({ runId, firstRunId }) {
 }
 
 /**
- * The public result of a run as text, or else the returned value that only writers may read.
+ * Returns the result of a run as text. A child can also return a value that is not public. Without a result, that value
+ * is shown. It comes with the steps, so only a user with the permission `write` gets it.
  * @param {unknown} result
  * @param {string | undefined} returned
  */
@@ -38,7 +42,7 @@ function resultText(result, returned) {
 /**
  * @param {string | undefined} input
  * @param {Run} run as it is now
- * @param {string | undefined} returned what only writers may read
+ * @param {string | undefined} returned the JSON that the agent of a child has returned to its caller
  * @param {boolean} ended at the shown moment
  */
 export function inputAndResult(input, { result }, returned, ended) {

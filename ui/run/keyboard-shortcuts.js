@@ -1,7 +1,7 @@
 // The keyboard shortcuts of the run view, and the dialog that lists them.
 import { html } from "../libraries/lit-html/lit-html.js";
 
-/** The tabs, with the key of each. */
+/** The tabs by their id, each as [label, the key that opens it]. */
 export const tabs = /** @type {const} */ ({
   transcript: ["Transcript", "t"],
   steps: ["Steps", "p"],
@@ -16,8 +16,8 @@ export const tabs = /** @type {const} */ ({
  * @property {() => number} offset the shown moment
  * @property {() => number} tail
  * @property {(offset: number | null) => void} go null: the end
- * @property {(step: 1 | -1) => void} beyondDeltas
- * @property {(tab: string) => void} open
+ * @property {(step: 1 | -1) => void} beyondDeltas moves forward or back, and skips streamed pieces and step records
+ * @property {(tab: string) => void} open shows a tab
  */
 
 /** @param {Navigation} navigation */
@@ -27,6 +27,7 @@ export function listenForShortcuts(navigation) {
     if (e.ctrlKey || e.metaKey || e.altKey || document.querySelector("dialog[open]")) return;
     if (target.matches("input:not([type=range]), textarea, select, [contenteditable]")) return;
     const step = e.shiftKey ? Math.max(1, Math.round(navigation.tail() / 20)) : 1;
+    // The entry of `tabs` whose shortcut was pressed, as [id, [label, key]].
     const tab = Object.entries(tabs).find(([, [, key]]) => key === e.key);
     /** @type {{[key: string]: () => void}} */
     const actions = {

@@ -1,5 +1,5 @@
-// The runs that belong to a run: the one that has called it, the one that it retries, its children, and the one that
-// has taken its messages.
+// The runs that are related to a run: its caller, its children, the run that it retries, and the run that has "taken"
+// it. An agent at work can take the messages of a queued run of its thread, which ends the queued run.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, Problem, runPath } from "../api/request.js";
@@ -72,14 +72,14 @@ const childRow = (r) => {
 /**
  * @param {string} id the caller
  * @param {Children | undefined} children
- * @param {number} until later ones are not shown
+ * @param {number} until the time of the shown moment. Children that began later are left out
  * @param {boolean} live the shown moment is the present one
  */
 export function childrenTable(id, children, until, live) {
   const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [];
-  const more = children?.nextCursor && runs.length === maxChildren;
+  const hasMore = children?.nextCursor && runs.length === maxChildren;
   if (runs.length === 0) return nothing;
-  const heading = more ? `The first ${maxChildren} child runs. Show all` : count(runs.length, "child run");
+  const heading = hasMore ? `The first ${maxChildren} child runs. Show all` : count(runs.length, "child run");
   return html`<section class="children" aria-label="Child runs">
     <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}"
       title="List all children of this run">${heading}</a></h2>

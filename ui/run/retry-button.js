@@ -44,7 +44,8 @@ export class RetryButton {
     this.frame = frame;
     this.runId = runId;
     this.threadId = threadId;
-    this.next = new LatestRequest((/** @type {string} */ _) => retryOf(runId, threadId), frame.draw, frame.fail);
+    /** Loads the run that retries this one. Its value is undefined until it is loaded, and null if there is none. */
+    this.next = new LatestRequest((/** @type {string} */ _) => findRetry(runId, threadId), frame.draw, frame.fail);
   }
 
   /** @param {Run} run as it is now */
@@ -62,13 +63,14 @@ export class RetryButton {
   }
 
   /**
-   * The button at a step.
+   * Draws the button "Retry from here" for a top-level step of a failed or lost run.
    * @param {Run} run as it is now
    * @param {Step} step
    * @param {(name: string) => string} label names a step for people
    */
   from(run, { name, parent }, label) {
-    // The names of the packages' own steps begin with "%". %23, %25 and %2F are only escaped characters.
+    // The steps that runlog's client libraries add by themselves have names that begin with "%". A user's name can
+    // begin with %23, %25 or %2F, which are the escapes of "#", "%" and "/".
     const isInternal = /^%(?!2[35F])/.test(name);
     const hasFailed = run.status === "failed" || run.status === "lost";
     if (parent || isInternal || !hasFailed || !hasLevel(lifetimesLevel)) return nothing;
@@ -79,11 +81,11 @@ export class RetryButton {
       @click=${() => this.#send({ from: name }, label)}>Retry from here</button>`;
   }
 
-  /** A step of this run is also a step of its retries. Only the last of them can be retried. */
+  /** Follows the chain of retries from this run to the newest one. Only that one can be retried from a step. */
   async #lastOfChain() {
     let last = this.runId;
     for (;;) {
-      const next = await retryOf(last, this.threadId);
+      const next = await findRetry(last, this.threadId);
       if (!next) return last;
       last = next.runId;
     }
@@ -109,6 +111,7 @@ export class RetryButton {
       if (!(e instanceof Problem)) {
         this.frame.notice("The node does not respond at the moment. Try it again.");
       } else if (e.body?.again) {
+        // The node has refused a retry from a step, and `again` lists the steps that would run again with force.
         if (confirm(rerunWarning(e, label))) await this.#send({ ...options, force: true });
       } else {
         this.#risk = riskOf(e);
@@ -147,12 +150,12 @@ function rerunWarning(refusal, label) {
 }
 
 /**
- * Returns the retry of a run, or null.
+ * Returns the run that retries a run, or null. Its field `retryOf` names the failed run.
  * @param {string} runId
  * @param {string} threadId
  * @returns {Promise<Run | null>}
  */
-async function retryOf(runId, threadId) {
+async function findRetry(runId, threadId) {
   try {
     const { runs } = await get(`/v1/runs?${new URLSearchParams({ threadId, parentRunId: runId })}`);
     return runs.find((/** @type {Run} */ r) => r.retryOf === runId) ?? null;

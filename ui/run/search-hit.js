@@ -4,8 +4,9 @@ import { matchRanges, wordsOf } from "../text/search-highlight.js";
 /** @import { Moment } from "./at-offset.js" */
 
 /**
- * Returns how many of the newest messages the web UI needs to show a message, or undefined if the moment has too few.
- * A result is shown inside its call.
+ * The view loads only the newest messages. This returns how many it needs to include the message with an id. It returns
+ * undefined if that message is not in `moment`, but can be among the omitted older ones. A tool's result is shown
+ * inside its call, so for a result, the message with the call counts.
  * @param {Moment} moment
  * @param {string} id
  */
@@ -19,13 +20,13 @@ export function messagesNeededFor({ messages, omitted }, id) {
 
 /**
  * Scrolls to a message and marks the words of a search in it. It reports whether the web UI has the message.
- * The marks are ranges beside the elements, so they change nothing that lit-html or DOMPurify made.
+ * The marks use the CSS Custom Highlight API, so they change no element that lit-html or DOMPurify made.
  * @param {string} id
- * @param {string} q
+ * @param {string} query
  */
-export function reveal(id, q) {
+export function reveal(id, query) {
   const quoted = CSS.escape(id);
-  const words = wordsOf(q);
+  const words = wordsOf(query);
   // Some frameworks give their messages no id. Then the words tell them apart.
   const candidates = [
     ...document.querySelectorAll(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`),
@@ -35,7 +36,8 @@ export function reveal(id, q) {
   const ranges = rangesIn(message, words);
   for (const inner of [message, ...ranges.map((r) => r.startContainer.parentElement)])
     inner?.closest("details")?.setAttribute("open", "");
-  CSS.highlights?.set("hit", new Highlight(...ranges.slice(0, 1000))); // older browsers only frame the message
+  // At most 1000 matches are marked. A browser without this API only draws the frame that `aria-current` causes.
+  CSS.highlights?.set("hit", new Highlight(...ranges.slice(0, 1000)));
   message.setAttribute("aria-current", "true");
   message.tabIndex = -1;
   message.focus({ preventScroll: true });
@@ -54,8 +56,9 @@ function rangesIn(message, words) {
   const ranges = [];
   for (let text = texts.nextNode(); text; text = texts.nextNode()) {
     const parent = /** @type {Element} */ (text.parentElement);
+    // Skips the header of a message, and the preview line of a tool call, which only repeats its content.
     if (parent.closest("header, .arguments, .result, .took")) continue;
-    // A result is another message.
+    // A tool's result is drawn inside its call, but is a message of its own.
     if (parent.closest("[data-result-id]") !== message.closest("[data-result-id]")) continue;
     for (const { from, to } of matchRanges(text.nodeValue ?? "", words)) {
       const range = new Range();

@@ -16,7 +16,7 @@ import { stepNamer } from "./step-names.js";
  * @property {number} end its right edge
  * @property {Step} step
  * @property {Span[]} spans the attempts of its first step
- * @property {number} steps how many it stands for
+ * @property {number} steps the number of steps that it stands for
  */
 
 /**
@@ -30,19 +30,20 @@ const minBarWidth = 6;
  * Arranges steps in rows. A step takes the first free row below its parent.
  * @param {Step[]} steps
  * @param {Scale} scale
- * @param {number} until
+ * @param {number} until the time at which the bars of open steps end
  */
 export function arrangeSteps(steps, scale, until) {
   /** @type {Bar[][]} */
   const rows = [];
   /**
    * @param {Branch} branch
-   * @param {number} top
+   * @param {number} top the first row to try
    */
   const addBar = ({ step, children }, top) => {
     const spans = spansOf(step, until);
     const start = scale.x(spans[0].from);
     const stop = scale.x(spans[spans.length - 1].to);
+    // A bar is at least 3 pixels wide, also at the right edge of the picture.
     const x = Math.min(scale.width - 3, start);
     const end = Math.max(x + 3, stop);
     const rowIndex = insertBar(rows, top, { x, end, step, spans, steps: 1 });
@@ -70,6 +71,7 @@ function insertBar(rows, top, bar) {
       if (bar.step.status !== "finished") last.step = bar.step;
       return n;
     }
+    // That minimum width can make consecutive steps overlap by up to 3 pixels. They still share a row.
     const isOccupied = last && last.end > bar.x + 3;
     if (isOccupied) continue;
     rows[n].push(bar);
@@ -92,7 +94,8 @@ function canJoin(last, next) {
  * @param {Bar[][]} rows
  * @param {NamedCall[]} tools
  * @param {Scale} scale
- * @param {{y: number, height: number, row: number}} layout in pixels
+ * @param {{y: number, height: number, row: number}} layout in pixels: the top of the first row, the height of a bar,
+ *   and the distance from one row to the next
  */
 export function drawSteps(rows, tools, scale, { y, height, row }) {
   const nameOf = stepNamer(tools);

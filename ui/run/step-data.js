@@ -1,5 +1,5 @@
-// The steps of a run: as the node lists them, as they were at an earlier moment, and as a tree. Only a credential with
-// `write` may read steps. For all others, a run appears to have none.
+// Loads the steps of a run, rewinds them to an earlier moment, and arranges them as a tree. Only a credential with the
+// permission `write` may read steps. For all others, a run appears to have none.
 import { may } from "../api/permissions.js";
 import { getExact, isTemporary, Problem, runPath } from "../api/request.js";
 import { isWait } from "./step-attempts.js";
@@ -23,7 +23,8 @@ export async function stepsOf(run) {
     const response = await getExact(`${runPath(run.runId)}/steps`);
     return { ...response, steps: joinFailedCalls(response.steps) };
   } catch (e) {
-    // A ticket can name a grant that its key does not have, and an older node does not know the route.
+    // The request can fail although `may` has agreed: a ticket (a short-lived credential) can claim a permission that
+    // its key lacks, and an older node does not know the route. Then the view does without steps.
     if (!isTemporary(e) || (e instanceof Problem && e.code === "upgrade_pending")) return noSteps;
     throw e;
   }
@@ -33,8 +34,9 @@ export async function stepsOf(run) {
 const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
 
 /**
- * Makes one step of a model call that has ended its framework's loop. The log has a failed step for each request of the
- * framework, and one more that only tells the next host not to try again.
+ * Shows the failed tries of one model call as one step. When a framework retries a model call and finally gives up, the
+ * log has a failed step for each request. One more step follows, the mark, which only tells the next host not to try
+ * again. For example, three failed requests and their mark become one failed step with three attempts.
  * @param {Step[]} steps
  */
 function joinFailedCalls(steps) {
@@ -43,12 +45,13 @@ function joinFailedCalls(steps) {
    * The last model steps that have failed in a row, by their parent.
    * @type {Map<string | undefined, Step[]>}
    */
-  const failed = new Map();
+  const failedInARow = new Map();
   for (const step of steps.filter(({ label }) => label === "model")) {
-    const requests = failed.get(step.parent) ?? [];
+    const requests = failedInARow.get(step.parent) ?? [];
     const isMark = gaveUp.test(step.error ?? "");
-    failed.set(step.parent, step.status === "failed" && !isMark ? [...requests, step] : []);
+    failedInARow.set(step.parent, step.status === "failed" && !isMark ? [...requests, step] : []);
     if (!isMark || requests.length === 0) continue;
+    // The joined step replaces the first request, and so keeps its position in the map.
     for (const { name } of [...requests.slice(1), step]) byStepName.delete(name);
     byStepName.set(requests[0].name, asAttempts(requests));
   }
@@ -104,6 +107,7 @@ function stepAt(step, time) {
     offset: step.offset,
     attempts,
     attemptsOmitted: step.attemptsOmitted,
+    // A step waits if it is a sleep or another wait, or if it is between two attempts.
     status: isWait(step) || attempts.at(-1)?.endedAt ? "waiting" : "running",
   };
 }

@@ -30,6 +30,7 @@ export const marks = (step) => {
  */
 export const waterfall = (spans, scale) => {
   const rectangles = spans.map(({ from, to, status }) => {
+    // In percent of the width. A bar is at least 2 wide, so it begins at 98 at the latest.
     const x = Math.min(98, scale.x(from));
     return svg`<rect data-status=${status} x="${x}%" width="${Math.max(2, scale.x(to) - x)}%" height="12" rx="2"/>`;
   });
@@ -38,7 +39,7 @@ export const waterfall = (spans, scale) => {
 };
 
 /**
- * The duration of a step. It is unknown for a step that was cut off.
+ * The duration of a step. It is unknown for a step that was cut off, which means that its host has gone.
  * @param {Step} step
  * @param {number} now
  */
@@ -54,10 +55,10 @@ export function took(step, now) {
  */
 export function gist(step, call) {
   const error = step.error ?? (isOpen(step) ? step.attempts.at(-1)?.error : undefined);
-  const plain = modelText(step) || waitText(step) || (error ? "" : resultText(step, call));
-  const plainLine = plain ? html`<span class="gist">${stripControls(plain.slice(0, 300))}</span>` : nothing;
+  const text = modelText(step) || waitText(step) || (error ? "" : resultText(step, call));
+  const textLine = text ? html`<span class="gist">${stripControls(text.slice(0, 300))}</span>` : nothing;
   const errorLine = error ? html`<span class="gist bad">${stripControls(error.slice(0, 300))}</span>` : nothing;
-  return html`${plainLine}${errorLine}`;
+  return html`${textLine}${errorLine}`;
 }
 
 /**

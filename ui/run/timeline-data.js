@@ -1,5 +1,8 @@
-// The outline of a run is the data behind its timeline: the epochs, the bursts of events, and the time of each message.
-// The node computes it once, and this file extends it with live events.
+// The outline of a run is the data behind its timeline. The node computes it once, and this file extends it with live
+// events. It has three lists:
+//   - `epochs`: when each host began to write. The epoch rises each time a host acquires the run.
+//   - `activity`: the bursts, which are groups of events that arrived close together.
+//   - `messages`: when each message was written, and whether it was withdrawn (removed from the transcript).
 import { takenIn, waitIn, withdraws } from "./event-kinds.js";
 
 /** @import { MessageTiming, OutlineResponse, Record, Run } from "../types.d.ts" */
@@ -55,6 +58,7 @@ export class Outline {
   /** @param {Record} record */
   #addToMessages({ offset, time, event }) {
     const timing = { startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time };
+    // One event can bring several messages of the user, which the agent has taken from the thread's queue.
     for (const { id, role } of takenIn(event)) {
       if (!this.#byId.has(id)) this.#begin({ messageId: id, role, ...timing });
     }
@@ -85,13 +89,13 @@ export class Outline {
   }
 
   /**
-   * Names the holders of the epochs.
+   * Stores in each epoch the name of the host that held the lease, as far as the run still lists it.
    * @param {Run} run
    */
   name({ epoch, lease, earlierHolders = [] }) {
     for (const held of lease ? [...earlierHolders, { epoch, holder: lease.holder }] : earlierHolders) {
-      const wrote = this.epochs.find((e) => e.epoch === held.epoch);
-      if (wrote) wrote.holder = held.holder;
+      const entry = this.epochs.find((e) => e.epoch === held.epoch);
+      if (entry) entry.holder = held.holder;
     }
   }
 
@@ -153,7 +157,7 @@ export class Outline {
   }
 
   /**
-   * The number of events that were written until a time.
+   * The number of events that were written until a time. It is the inverse of `timeAt`, and also an estimate.
    * @param {number} time
    */
   offsetAt(time) {
@@ -161,7 +165,7 @@ export class Outline {
     if (i < 0) return 0;
     const a = this.activity[i];
     const end = this.activity[i + 1]?.startedOffset ?? this.tail;
-    const part = a.lastAt > a.startedAt ? Math.min(1, (time - a.startedAt) / (a.lastAt - a.startedAt)) : 1;
-    return a.startedOffset + 1 + Math.floor(part * (end - a.startedOffset - 1));
+    const fraction = a.lastAt > a.startedAt ? Math.min(1, (time - a.startedAt) / (a.lastAt - a.startedAt)) : 1;
+    return a.startedOffset + 1 + Math.floor(fraction * (end - a.startedOffset - 1));
   }
 }

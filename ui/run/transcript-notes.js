@@ -1,5 +1,6 @@
 // The lines between the messages of a transcript. They mark where the run waited, where another host took over, or
-// where a reply was withdrawn.
+// where a reply was withdrawn. An epoch is the time in which one host holds the run. So each new epoch follows either a
+// wait, for which the last host has released the run, or a takeover.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { clock, duration, epochColour } from "../text/format.js";
 import { awaited } from "../wait-status.js";
@@ -8,14 +9,17 @@ import { awaited } from "../wait-status.js";
 /** @import { Outline } from "./timeline-data.js" */
 
 /** @typedef {{before: Epoch, after: Epoch}} Wake an epoch that ended with a wait, and the next one */
-/** @typedef {{at: number, wake?: Wake, draw?: () => Drawn}} Note it has either wake or draw */
+/**
+ * `at` is the offset at which the note belongs. A note has either `wake` or `draw`, because wakes are drawn in groups.
+ * @typedef {{at: number, wake?: Wake, draw?: () => Drawn}} Note
+ */
 
 /** Gives out the notes in the order of their offsets, while the messages are drawn from the oldest to the newest. */
 export class Notes {
   /**
    * @param {Outline} outline
    * @param {number} offset the shown moment
-   * @param {boolean} hasOlderMessages there are older messages
+   * @param {boolean} hasOlderMessages the transcript lacks the oldest messages
    */
   constructor(outline, offset, hasOlderMessages) {
     /** @type {Note[]} */
@@ -27,12 +31,14 @@ export class Notes {
           ? { at: e.startedOffset, wake: { before, after: e } }
           : { at: e.startedOffset, draw: () => takeover(e, outline) };
       })
-      .filter(({ at }, i) => at < offset && outline.epochs[i].epoch > 0); // the first host takes nothing over
+      // epochs[i] is the epoch before the note's. After epoch 0, which has no host, the first host takes nothing over.
+      .filter(({ at }, i) => at < offset && outline.epochs[i].epoch > 0);
     const withdrawals = outline.messages
       .filter((m) => m.withdrawn && m.lastOffset < offset)
       .map((m) => ({ at: m.startedOffset, draw: () => withdrawal(m) }));
     /** @type {Note[]} */
     this.undrawn = [...starts, ...withdrawals].sort((a, b) => a.at - b.at);
+    /** The notes before the first shown message belong between the omitted messages, so they are dropped. */
     this.skipsFirstNotes = hasOlderMessages;
   }
 
@@ -44,7 +50,7 @@ export class Notes {
     if (offset === undefined) return nothing;
     const here = this.undrawn.filter((note) => note.at <= offset);
     this.undrawn = this.undrawn.slice(here.length);
-    const skip = this.skipsFirstNotes; // they are among the older messages
+    const skip = this.skipsFirstNotes;
     this.skipsFirstNotes = false;
     if (skip) return nothing;
     /** @type {Wake[]} A run can wake for each of its children. Such wakes share one line. */

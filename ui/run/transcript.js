@@ -20,14 +20,14 @@ import { messageBody } from "./message-body.js";
  *   tell them
  * @property {Run} run
  * @property {number} now the time of the shown moment
- * @property {Outline} [outline] absent for a thread
+ * @property {Outline} [outline] when each message was written, and by which host. A thread has none
  * @property {string} [find] shows only messages with this text
- * @property {(m: Message) => Drawn} [above] the lines of a thread before a message
- * @property {Map<string, string>} [runIds] of a thread, by message
+ * @property {(m: Message) => Drawn} [above] draws what a thread shows above a message, such as a failed turn
+ * @property {Map<string, string>} [runIds] only for a thread: the id of each message's run, by the message's id
  * @property {() => void} more loads older messages
  */
 
-/** @param {TranscriptProps} shown */
+/** @param {TranscriptProps} props */
 export function transcript({ messages, omitted, tools, statuses, run, now, outline, find = "", above, runIds, more }) {
   const results = new Map(messages.filter((m) => m.role === "tool").map((m) => [m.toolCallId, m]));
   const callsById = new Map(tools.map((t) => [t.toolCallId, t]));
@@ -37,7 +37,7 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
   const notes = outline && !wanted ? new Notes(outline, run.tail, omitted > 0) : undefined;
 
   /** @param {Message} m */
-  const message = (m) => {
+  const drawMessage = (m) => {
     const { startedOffset, marks } = timingOf(m, outline?.message(m.id, run.tail), callsById, run.tail, now);
     const toolCalls = m.toolCalls?.map((c) =>
       toolCall(c, callsById.get(c.id), results.get(c.id), run, now, statuses.get(c.id)),
@@ -47,11 +47,11 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
       ${messageBody(m)}
       ${toolCalls}</article>`;
   };
-  // In this order, for the notes between them.
-  const drawn = visibleMessages.map((m) => ({ id: m.id, drawn: message(m) }));
+  // `notes.before` gives out each note only once, so the messages must be drawn now, from the oldest to the newest.
+  const drawnMessages = visibleMessages.map((m) => ({ id: m.id, drawn: drawMessage(m) }));
   const emptyText = wanted ? "No message or tool call contains this." : "Nothing was said yet.";
   const messageList = repeat(
-    drawn,
+    drawnMessages,
     ({ id }) => id,
     ({ drawn }) => drawn,
   );
@@ -65,9 +65,10 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
 }
 
 /**
- * Leaves out the results that are shown inside their call. If the call is among the older messages, so is its result.
+ * Leaves out the results of tools, because each is shown inside its call. A result without a call stays as a message of
+ * its own, but only if no older messages are omitted. Otherwise its call is probably among those.
  * @param {Message[]} messages
- * @param {number} omitted
+ * @param {number} omitted how many older messages are not loaded
  */
 function withoutResults(messages, omitted) {
   const called = new Set(messages.flatMap((m) => m.toolCalls?.map((c) => c.id) ?? []));
@@ -78,15 +79,16 @@ function withoutResults(messages, omitted) {
  * Returns where a message began, and the marks in its header that say when it was written. A message that the outline
  * does not have gets the time of its first tool call.
  * @param {Message} m
- * @param {MessageTiming | undefined} written
+ * @param {MessageTiming | undefined} written what the outline knows about the message
  * @param {Map<string, Call>} callsById
- * @param {number} tail
+ * @param {number} tail the number of events at the shown moment
  * @param {number} now
  */
 function timingOf(m, written, callsById, tail, now) {
   const firstCall = callsById.get(m.toolCalls?.[0]?.id ?? "");
   const lastOffset = written?.lastOffset ?? firstCall?.startedOffset;
   const time = written ? Math.min(written.lastAt, now) : firstCall?.startedAt;
+  // The user looks at the past, and an event after the shown moment removes this message from the transcript.
   const withdrawnMark =
     written?.withdrawn && written.lastOffset >= tail ? html`<span class="later">withdrawn later</span>` : nothing;
   const timeLink =

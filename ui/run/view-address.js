@@ -1,5 +1,5 @@
-// The address of the run view names the shown moment, the tab and the open step, as in `?at=12&tab=steps&step=fetch`.
-// This file reads and writes it.
+// Reads and writes the query of the run view's URL, as in `?at=12&tab=steps&step=fetch`. It names the shown moment (the
+// run as it was after 12 events), the tab and the open step.
 
 /**
  * @typedef {object} Address
@@ -23,9 +23,9 @@ export function readAddress(query) {
 
 /**
  * @param {Address} address
- * @param {boolean} [link] the browser's back button returns from there
+ * @param {boolean} [addsToHistory] lets the browser's back button undo this change
  */
-export function writeAddress({ at, tab, step }, link) {
+export function writeAddress({ at, tab, step }, addsToHistory) {
   const query = new URLSearchParams(location.search);
   if (at === null) query.delete("at");
   else query.set("at", String(at));
@@ -34,7 +34,7 @@ export function writeAddress({ at, tab, step }, link) {
   if (step === null) query.delete("step");
   else query.set("step", step);
   const url = location.pathname + (query.size > 0 ? `?${query}` : "");
-  if (link) history.pushState(null, "", url);
+  if (addsToHistory) history.pushState(null, "", url);
   else history.replaceState(null, "", url);
 }
 

@@ -1,4 +1,8 @@
 // The layout of the run view, from its header down to the transcript and the panel. view-state.js has its state.
+//
+// The view shows a "moment": the run with its messages and tool calls after a number of events. `view.at` is that
+// number, or null for the present. `view.data.X.want(key)` returns the last loaded value of X, and starts a request if
+// the key is new. So a constant key, such as "", loads X once.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { decidedList, isDecided } from "../interrupts/resolved-list.js";
 import { statusesInRun } from "../interrupts/call-status.js";
@@ -24,12 +28,13 @@ export function runPage(view) {
   const { moment, interrupts } = momentWithInterrupts(view);
   const { run } = moment;
   const steps = live ? view.steps.steps : stepsAt(view.steps.steps, moment.offset, run.updatedAt);
+  // The input is in the first event, so it is loaded again when that event arrives.
   const input = view.data.input.want(view.tail > 0);
-  const silent = isSilentJob(view, input);
-  const { tab, panelTab } = chooseTab(view, silent);
+  const isJob = isSilentJob(view, input);
+  const { tab, panelTab } = chooseTab(view, isJob);
   const now = live && !run.ended ? Date.now() : run.updatedAt;
   return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset}
-    ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${silent}>
+    ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${isJob}>
     ${headerBar(view, run, tab)}
     ${causeAndStatus(view, moment)}
     ${facts(view, steps)}
@@ -106,8 +111,9 @@ function transcriptColumn(view, moment, interrupts, now) {
 }
 
 /**
- * Whether a run has steps or the input of a job, but no messages. The whole run counts, so that the slider keeps the
- * layout.
+ * Reports whether a run is a job without a conversation: it has steps or an input, but no messages. Then the panel gets
+ * the room of the transcript. This looks at the whole run and not at the shown moment, so that the layout does not jump
+ * while the user drags the slider.
  * @param {RunView} view
  * @param {string | undefined} input
  */
@@ -120,7 +126,8 @@ function isSilentJob({ steps, outline, live, moment }, input) {
 }
 
 /**
- * The shown moment, and the interrupts of the run as they are now. When none is open, no call is pending.
+ * Returns the shown moment, and the interrupts of the run as they are now. A decision adds no event to this run, so its
+ * log calls a tool call "pending" for ever. Once all interrupts are closed, such calls get the status "asked" instead.
  * @param {RunView} view
  */
 function momentWithInterrupts(view) {
@@ -128,7 +135,7 @@ function momentWithInterrupts(view) {
   if (moment.run.status !== "waiting") return { moment, interrupts: [] };
   const interrupts = interruptEntries(view.data.interrupts.want("") ?? [], view.run.threadId, moment.messages);
   const pendingInterrupts =
-    interrupts.length > 0 ? interrupts.filter((q) => q.status === "pending").length : view.run.pendingInterrupts;
+    interrupts.length > 0 ? interrupts.filter((i) => i.status === "pending").length : view.run.pendingInterrupts;
   const tools = moment.tools.map((t) =>
     pendingInterrupts === 0 && t.status === "pending" ? { ...t, status: /** @type {const} */ ("asked") } : t,
   );

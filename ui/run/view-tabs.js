@@ -23,7 +23,10 @@ export function chooseTab(view, isSilentJob) {
   return { tab, panelTab: tab === "transcript" ? firstPanel : tab };
 }
 
-/** @param {RunView} view */
+/**
+ * Returns entries such as `["steps", ["Steps", "p"]]`: the id of a tab, its label, and its keyboard shortcut.
+ * @param {RunView} view
+ */
 const visibleTabs = (view) => Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0);
 
 /**
@@ -55,6 +58,8 @@ function nextTab(e) {
 }
 
 /**
+ * Draws the content of a tab. `want(key)` returns the last loaded value, and starts a request if the key is new. So the
+ * constant key "" loads a value once.
  * @param {RunView} view
  * @param {string} tab
  * @param {Moment} moment
@@ -67,7 +72,7 @@ export function panel(view, tab, moment, steps, now) {
       return html`${childrenTable(view.id, view.data.children.want(""), now, view.at === null)}${view.tree.panel({
         steps,
         omitted: view.steps.stepsOmitted ?? 0,
-        told: view.steps.told,
+        told: view.steps.told, // the instructions that the models got
         tools: callsOfSteps(view),
         retryOf: view.run.retryOf,
         outline: view.outline,
@@ -89,7 +94,7 @@ export function panel(view, tab, moment, steps, now) {
 }
 
 /**
- * The calls to which steps can belong.
+ * The tool calls to which steps can belong. After an approval or a retry, a step can execute a call of an earlier run.
  * @param {RunView} view
  */
 export const callsOfSteps = (view) => [...(view.earlierCalls ?? []), ...view.tools];

@@ -63,9 +63,9 @@ export class Durations {
 
   /** The labels of the scale. */
   axis() {
-    const every = this.marks.length > 6 ? 2 : 1;
+    const stride = this.marks.length > 6 ? 2 : 1; // a long scale labels only every second mark
     const labels = this.marks
-      .filter((_, i) => i % every === 0)
+      .filter((_, i) => i % stride === 0)
       .map((m) => svg`<text x=${this.#x(m)} y="90%">${roundDuration(m)}</text>`);
     return html`<svg class="chart" aria-hidden="true">${labels}</svg>`;
   }

@@ -5,7 +5,7 @@ import { get, isTemporary, runPath } from "../api/request.js";
 /** @import { Drawn } from "../types.d.ts" */
 
 /**
- * Returns the links to them. A run also leads to its thread.
+ * Returns links to the run and the thread with this id, if they exist. For a run, it also links to its thread.
  * @param {string} id
  * @returns {Promise<Drawn>}
  */

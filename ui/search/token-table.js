@@ -11,10 +11,10 @@ export function tokenTable(usage) {
     return html`<h2>Tokens</h2><p
       class="dim">No run has reported tokens. A host reports them as <code>usage</code> in RUN_FINISHED, in RUN_ERROR, or with a step.</p>`;
   const most = highest(usage, totalTokens);
-  const caches = usage.some((u) => u.cachedInputTokens);
-  const cachedHead = caches ? html`<th scope="col" class="number">Of them cached</th>` : nothing;
-  const rows = usage.toSorted((a, b) => totalTokens(b) - totalTokens(a)).map((u) => modelRow(u, most, caches));
-  return html`<div class="caption"><h2>Tokens</h2>${legend([...(caches ? ["cached"] : []), "input", "output"])}</div>
+  const cached = usage.some((u) => u.cachedInputTokens); // whether the table needs a column for cached tokens
+  const cachedHead = cached ? html`<th scope="col" class="number">Of them cached</th>` : nothing;
+  const rows = usage.toSorted((a, b) => totalTokens(b) - totalTokens(a)).map((u) => modelRow(u, most, cached));
+  return html`<div class="caption"><h2>Tokens</h2>${legend([...(cached ? ["cached"] : []), "input", "output"])}</div>
     <table class="bars" aria-label="Tokens">
       <thead><tr><th scope="col">Model</th><th scope="col" class="number">Input</th>${cachedHead}<th scope="col"
         class="number">Output</th><td class="drawing wide"></td></tr></thead>
@@ -31,6 +31,7 @@ const totalTokens = (usage) => usage.inputTokens + usage.outputTokens;
  */
 function modelRow({ model, provider, inputTokens, outputTokens, cachedInputTokens }, most, hasCachedColumn) {
   const cached = cachedInputTokens ?? 0;
+  // `inputTokens` includes the cached tokens, which the bar shows as a part of their own.
   const bar = stack(
     { ...(cached > 0 && { cached }), input: Math.max(0, inputTokens - cached), output: outputTokens },
     most,

@@ -79,9 +79,10 @@ export class ToolTable {
     );
     const { p50Ms: p50, p99Ms: p99 } = t;
     const timed = typeof p50 === "number" && typeof p99 === "number";
-    const calls = this.filters.forLink({ tool: t.name, q: t.name.replaceAll('"', " ") });
+    // A double quote in the tool's name would begin a phrase in the search text `q`.
+    const searchQuery = this.filters.forLink({ tool: t.name, q: t.name.replaceAll('"', " ") });
     const nameLink = t.name
-      ? html`<a class="id" href="/ui/search?${calls}" title="Search for its calls">${t.name}</a>`
+      ? html`<a class="id" href="/ui/search?${searchQuery}" title="Search for its calls">${t.name}</a>`
       : html`<span class="dim">no name</span>`;
     const failures =
       t.failed > 0

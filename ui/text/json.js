@@ -44,7 +44,8 @@ export function pretty(text) {
 }
 
 /**
- * Returns the texts of the elements of an array. For an object, names and values take turns.
+ * Splits an array or an object into the JSON texts of its parts. An object gives its names and values alternately:
+ * `{"a":[1,2]}` gives `"a"` and `[1,2]`.
  * @param {string} json it must be valid
  */
 export function valuesIn(json) {
@@ -61,7 +62,8 @@ export function valuesIn(json) {
 }
 
 /**
- * Returns the text of the last field of an object.
+ * Returns the JSON text of a field's value, without parsing: all between `"name":` and the final brace. So the field
+ * must be the last one of the object, and no field before it may have the same name, at any depth.
  * @param {string} json
  * @param {string} name
  */

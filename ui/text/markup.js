@@ -55,7 +55,7 @@ const clean = (markup) => unsafeHTML(DOMPurify.sanitize(markup, allowed));
 /** @param {string} text */
 const escape = (text) => text.replace(/[&<>"']/g, (c) => `&#${c.charCodeAt(0)};`);
 
-const markdownOf = new Marked({
+const markdownParser = new Marked({
   gfm: true,
   breaks: true,
   renderer: {
@@ -84,13 +84,13 @@ export const isCut = (text) => text.length > maxVisibleLength;
 /**
  * A text as it was written.
  * @param {string} text
- * @param {string} [whole] says where the whole text is
+ * @param {string} [hint] is shown below a text that was cut, and says where to get all of it
  */
-export const plain = (text, whole = "The API returns the whole text.") => {
+export const plain = (text, hint = "The API returns the whole text.") => {
   const cutNote =
     text.length > maxVisibleLength
       ? html`<p
-        class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. ${whole}</p>`
+        class="cut">These are the first ${number(maxVisibleLength)} of ${number(text.length)} characters. ${hint}</p>`
       : "";
   return html`<div class="plain">${text.slice(0, maxVisibleLength)}</div>${cutNote}`;
 };
@@ -101,9 +101,11 @@ export const plain = (text, whole = "The API returns the whole text.") => {
  */
 export function markdown(text) {
   if (text.length > maxFormattedLength) return plain(text);
-  return html`<div class="markdown">${clean(/** @type {string} */ (markdownOf.parse(text)))}</div>`;
+  return html`<div class="markdown">${clean(/** @type {string} */ (markdownParser.parse(text)))}</div>`;
 }
 
+// Turns the colour codes of terminals into HTML. The four "styles" are really class names, which `colours` moves from
+// the attribute `style` to `class`.
 const terminal = Object.assign(new AnsiUp(), {
   use_classes: true,
   url_allowlist: {},
@@ -144,6 +146,7 @@ export function output(text) {
  */
 function colours(text) {
   const kept = text.replace(controls, (code) => (code.startsWith("\x1b[") && code.endsWith("m") ? code : ""));
+  // The final code resets all colours. Otherwise `terminal` would carry them over into the next text.
   const markup = terminal.ansi_to_html(kept + "\x1b[0m");
   // ansi_up writes bold and similar as a style, which the policy forbids. Here each one is a class.
   const withClasses = markup.replace(
@@ -157,7 +160,7 @@ function colours(text) {
 }
 
 /**
- * JSON with the digits that were sent.
+ * Draws JSON with indentation. It is never parsed, so large numbers keep all their digits.
  * @param {string} text
  */
 export const json = (text) => {

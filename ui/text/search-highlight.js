@@ -1,7 +1,10 @@
 // Finds the words of a search in a text, so that the web UI can mark them. The node decides what a hit is.
 import { html } from "../libraries/lit-html/lit-html.js";
 
-/** A letter with its accents, or white space. Korean syllables can be written as several code points, too. */
+/**
+ * Matches the units in which texts are compared: a run of white space, or one character with its accents (\p{M}). The
+ * range \u1160-\u11ff keeps a Korean syllable together if it is written as several code points.
+ */
 const unit = /\s+|[^\p{M}][\p{M}\u1160-\u11ff]*|\p{M}+/gu;
 
 /**
@@ -16,16 +19,16 @@ const fold = (letter) =>
         .toLowerCase()
         .toUpperCase()
         .toLowerCase() // "ẞ", "ß" and "ss" are equal
-        .replaceAll("ς", "σ")
-        .replaceAll("i\u0307", "i")
+        .replaceAll("ς", "σ") // Greek has another sigma for the end of a word
+        .replaceAll("i\u0307", "i") // the Turkish "İ" has become an "i" with an extra dot
         .normalize("NFKC");
 
 /**
- * Returns the words of a search, and what it has in double quotes.
- * @param {string} q
+ * Splits a search into folded words. A phrase in double quotes counts as one word.
+ * @param {string} query
  */
-export const wordsOf = (q) =>
-  [...q.matchAll(/"([^"]*)"?|[^\s"]+/g)]
+export const wordsOf = (query) =>
+  [...query.matchAll(/"([^"]*)"?|[^\s"]+/g)]
     .map(([word, quoted]) => (quoted ?? word).trim().replace(unit, fold))
     .filter(Boolean);
 
@@ -63,7 +66,7 @@ export function matchRanges(text, words) {
 }
 
 /**
- * A text with marks on the words. It stays text.
+ * Draws a text with a <mark> around each match. Nothing in the text is interpreted as HTML.
  * @param {string} text
  * @param {string[]} words from wordsOf
  */
