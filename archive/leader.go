@@ -26,12 +26,16 @@ var errNotLeader = errors.New("this node is not the leader")
 //
 // "The setting" is the archive's replicated configuration, which an operator sends with `runlog cluster archive`. Its SetAt is
 // the log index of the last such command, so a new SetAt means that it was sent again.
+//
+// A pack is an object in the bucket with the events of many ended runs. The shipper uploads the continuous backup. A round is the
+// periodic maintenance, which copies the state to the bucket and removes deleted content there. An audit lists the bucket, to
+// find objects that it has lost.
 type leader struct {
 	*node
 	term    uint64
 	cluster string
 	folder  bucket.Store // of the cluster. nil: the node has no bucket
-	owner   owner
+	owner   owner        // has the token that marks the folder as this leader's
 
 	// settingApplied is the log index of the latest setting on which the leader has acted.
 	settingApplied atomic.Uint64
@@ -47,14 +51,14 @@ type leader struct {
 	auditWanted chan chan struct{}
 	// retryRound ends the pause after a failed round. Its capacity is 1.
 	retryRound chan struct{}
-	erasures   erasureQueue
-	unindexed  unindexedPacks
+	erasures   erasureQueue   // requests to remove deleted content before the next round
+	unindexed  unindexedPacks // packs whose files of the search index must be checked
 
 	// These fields are for the status.
 	problems      jobErrors
 	shipper       atomic.Pointer[backup.Shipper] // of the last session
 	warnings      atomic.Pointer[[]string]
-	withoutTables atomic.Int64 // runs that are being packed and are not yet in the tables
+	withoutTables atomic.Int64 // runs that are being packed and are not yet in the archive's SQL tables
 
 	mu        sync.Mutex
 	damaged   map[event.PackID]struct{}
@@ -93,8 +97,8 @@ func (l *leader) run(ctx context.Context) {
 			l.lastBackup = s.backup
 		}
 		l.problems.clear()
-		// Begin at most one session in each ShipEvery, unless the setting is sent again. Otherwise this loop could spin: a bucket
-		// that does not show the new owner object at once ends each session immediately.
+		// Begin at most one session in each ShipEvery (by default a second), unless the setting is sent again. Otherwise this
+		// loop could spin: a bucket that does not show the new owner object at once ends each session immediately.
 		l.awaitUntil(ctx, notBefore, func(s *fsm.ArchiveState) bool { return s.SetAt != setAt })
 	}
 }
@@ -117,9 +121,10 @@ func (l *leader) awaitSettingApplied(ctx context.Context, index uint64) {
 	}
 }
 
-// readWarnings asks the bucket for dangerous settings: at once, after each change of the setting, and as often as there
-// are rounds. It also does this while the archive is off, because archived runs stay in danger.
+// readWarnings asks the bucket whether its own configuration endangers the archive: at once, after each change of the archive's
+// setting, and once in each RoundEvery. It also does this while the archive is off, because archived runs stay in danger.
 func (l *leader) readWarnings(ctx context.Context) {
+	// retry is the backoff after failures. known says that a read has succeeded.
 	for retry, known := l.backoff(maxMaintenancePause), false; ctx.Err() == nil; {
 		setAt := l.State.Archive().SetAt
 		warnings, err := l.folder.Warnings(ctx, "")
@@ -193,7 +198,7 @@ func (l *leader) damagedPacks() []event.PackID {
 	l.mu.Unlock()
 	ids = slices.DeleteFunc(ids, func(id event.PackID) bool {
 		pack, err := l.State.Pack(id)
-		return err == nil && (pack == nil || pack.RetiredAt != 0)
+		return err == nil && (pack == nil || pack.RetiredAt != 0) // a retired pack has no runs any more
 	})
 	slices.SortFunc(ids, func(a, b event.PackID) int { return cmp.Compare(a.Number, b.Number) })
 	return ids

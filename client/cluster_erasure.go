@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// The calls about the erasure of deleted content. [Client] embeds operator, so these are methods of Client.
+
 // Erasure reports where copies of deleted content can still exist. It covers what was deleted up to a log index. 0 means
 // everything that was deleted before the call.
 func (c *operator) Erasure(ctx context.Context, index uint64) (event.Erasure, error) {

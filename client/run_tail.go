@@ -31,7 +31,7 @@ func (c *Client) Tail(ctx context.Context, id event.RunID, from event.Offset) it
 		f := &follower{
 			s:        c.servers,
 			request:  t.request,
-			read:     func(f *ssereader.Reader) (end, error) { return t.read(f, yield) },
+			read:     func(events *ssereader.Reader) (end, error) { return t.read(events, yield) },
 			position: func() string { return t.next.String() },
 		}
 		if err := f.follow(ctx); err != nil {
@@ -49,20 +49,20 @@ type tail struct {
 }
 
 // request asks for the events that were not yielded yet. After the first event, it resumes with Last-Event-ID.
-func (t *tail) request(ctx context.Context, at uint32) (*http.Request, error) {
+func (t *tail) request(ctx context.Context, server uint32) (*http.Request, error) {
 	r := streamCall(runPath(t.run, "/events"))
 	if t.next > t.from {
 		r.header.Set("Last-Event-ID", (t.next - 1).String())
 	} else {
 		r.query.Set("from", t.from.String())
 	}
-	return t.s.request(ctx, at, r)
+	return t.s.request(ctx, server, r)
 }
 
-// read yields the records of one connection, in order and each offset once.
-func (t *tail) read(f *ssereader.Reader, yield func(event.Record, error) bool) (end, error) {
+// read yields the records of one connection, in order and each offset once. It returns why the connection has ended.
+func (t *tail) read(events *ssereader.Reader, yield func(event.Record, error) bool) (end, error) {
 	for {
-		rec, err := f.NextRecord()
+		rec, err := events.NextRecord()
 		switch {
 		case errors.Is(err, io.EOF):
 			return endLost, errors.New("the server ended the stream")

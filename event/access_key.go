@@ -54,6 +54,7 @@ func ParseAccessKey(text string) (AccessKey, error) {
 		return AccessKey{}, ErrAccessKey
 	}
 	seed, err := secretEncoding.DecodeString(secret)
+	// The base64 decoder skips line breaks, even if it is strict. They are rejected here, so that a key has only one text.
 	if err != nil || len(seed) != ed25519.SeedSize || strings.ContainsAny(secret, "\r\n") {
 		return AccessKey{}, ErrAccessKey
 	}
@@ -82,11 +83,12 @@ type Key struct {
 	ID     KeyID
 	Name   string
 	Grants []Grant
-	// Creator is the key that created this one. It is empty if this was a root key.
+	// Creator is the key that created this one. It is empty if a root key did.
 	Creator   KeyID
 	CreatedAt Time
 	ExpiresAt *Time // by the clock of the node that gets a request; nil: never
-	// Halves are the public halves, the current one first. The others were replaced and are still valid for a while.
+	// Halves are the public halves, the current one first. A rotation gives the key a new secret, and so a new public half. The
+	// halves that it has replaced stay valid for a while.
 	//
 	// Invariant: there is at least one.
 	Halves []KeyHalf
@@ -104,5 +106,5 @@ const (
 	MaxKeyHalves  = 8
 	MaxKeyName    = 256
 	MaxGrants     = 16
-	maxGrantBytes = MaxStreamNameBytes + maxFixedRunsBytes + 32
+	maxGrantBytes = MaxStreamNameBytes + maxFixedRunsBytes + 32 // of an encoded [Grant]; 32 is for its small fields
 )

@@ -2,6 +2,9 @@ package event
 
 // The leader must limit the work of one log entry before it is applied. So each command has a cost: an upper limit for the
 // bytes that Apply can write for it. The table in command_kinds.go names the cost function of each kind.
+//
+// A cost function returns what its kind can write beyond the cost that all commands have. It gets the size of the encoded
+// command, and a function that decodes it. Plain numbers in these functions are allowances for keys and small fields.
 
 // MaxEntryCost is the limit for the sum of [Cost] over the commands of one entry. It limits the memory and the time that
 // the state machine needs for an entry. A single command can exceed it, such as the deletion of a large thread.
@@ -11,8 +14,8 @@ const MaxEntryCost = 5 << 20
 // head and its positions in lists, and messages of the stream of changes.
 const costFixed = 2560
 
-// Cost returns an upper limit for the bytes that applying a command can write to the state. encoded is the result of
-// [AppendCommand].
+// Cost returns an upper limit for the bytes that applying a command can write to the state: twice the command's size, costFixed,
+// and the result of its kind's cost function. encoded is the result of [AppendCommand].
 func Cost(encoded []byte) int {
 	cost := 2*Size(encoded) + costFixed
 	if len(encoded) == 0 {
@@ -30,7 +33,8 @@ func Cost(encoded []byte) int {
 // metadataCost is the additional cost of a patch, which writes the complete metadata.
 func metadataCost(int, func() Command) int { return MaxMetadataBytes }
 
-// closingCost is the additional cost of a verdict that ends a run: the events that Apply can write.
+// closingCost is the additional cost of a verdict that ends a run. Apply then writes closing events, which end the run's open
+// messages and tool calls, and the run itself. The verdict limits them to MaxBytes.
 func closingCost(_ int, decode func() Command) int {
 	switch c := decode().(type) {
 	case ExpireRun:
@@ -41,8 +45,10 @@ func closingCost(_ int, decode func() Command) int {
 	return MaxEntryCost
 }
 
-// divergenceCost is the additional cost of a command that can end a run that was given back. The head has the instances and
-// the message, and the terminal event has the message with escapes.
+// divergenceCost is the additional cost of a command that can end a run that was given back. A host gives a run back if its code
+// cannot follow the run's step records, and sends a message that says why. The run's head stores the ids of such host processes
+// (instances) and the message. The terminal event has the message again, with up to 6 bytes for each byte, because of JSON's
+// escapes. So the message counts 7 times.
 func divergenceCost(_ int, decode func() Command) int {
 	const givenBackCost = maxGiveBackInstances*len(Instance{}) + 7*MaxDivergenceBytes
 	if c, ok := decode().(FailGivenBack); ok {
@@ -54,10 +60,11 @@ func divergenceCost(_ int, decode func() Command) int {
 // MaxClosingAtOnce is how many bytes of closing events a cancel writes itself. If a run needs more, the lessor ends it.
 const MaxClosingAtOnce = 4 << 10
 
-// cancelCost is the additional cost of a cancel. It can end the run, and give the next one its turn.
+// cancelCost is the additional cost of a cancel. It can end the run, and give the next run of the thread its turn.
 func cancelCost(int, func() Command) int { return MaxClosingAtOnce + costFixed }
 
-// interruptCost is the additional cost of a creation that wakes a run, changes its caller, or cancels the queue of its thread.
+// interruptCost is the additional cost of a [CreateRun] that can change other runs: it can wake a run, or change its caller. With
+// the option Interrupt, it cancels the older runs of its thread.
 func interruptCost(_ int, decode func() Command) int {
 	switch c, _ := decode().(CreateRun); {
 	case c.Interrupt:
@@ -81,7 +88,8 @@ func claimCost(_ int, decode func() Command) int {
 	return MaxEntryCost
 }
 
-// agentsCost is the additional cost of a change to the settings of agents. It writes all of them, and can end a pause.
+// agentsCost is the additional cost of a change to the settings of agents. It writes the settings of all agents. If it ends a
+// pause, it also announces waiting runs as ready.
 func agentsCost(int, func() Command) int {
 	return MaxAgents*(MaxIDBytes+8) + MaxAnnouncedAtResume*costFixed
 }
@@ -93,8 +101,8 @@ const (
 	wakeCost = MaxSubscriptionBytes + 3<<10
 )
 
-// streamChangeCost is the additional cost of a change to a stream: it can change every subscription of its tenant, and every one
-// without a tenant.
+// streamChangeCost is the additional cost of a change to a stream. It can change two sets of subscriptions, each with up to
+// MaxSubscriptions: those of its tenant, and those without a tenant.
 func streamChangeCost(size int, _ func() Command) int {
 	return 2 * MaxSubscriptions * (linkCost + min(size, MaxStreamNameBytes))
 }

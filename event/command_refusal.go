@@ -45,10 +45,12 @@ var (
 	ErrTooLarge   error = &TooLarge{}
 )
 
-// ErrStaleVerdict is the refusal of a verdict of the lessor that came too late. Clients never see it.
+// ErrStaleVerdict is the refusal of a verdict that came too late. A verdict is a command that the leader's lessor proposes when a
+// time is over, such as the expiry of a lease. Clients never see this refusal.
 var ErrStaleVerdict error = &StaleVerdict{}
 
-// ErrStaleReview is the refusal of events whose [Review] is outdated or missing.
+// ErrStaleReview is the refusal of events whose [Review] is outdated or missing. A review is the version of the thread at which
+// a node has checked the events against the thread's approvals.
 var ErrStaleReview error = &StaleReview{}
 
 // ErrDiverged is the refusal of a replay that differs from the log.
@@ -87,7 +89,8 @@ type OffsetConflict struct {
 	Tail     Offset `json:"tail"`
 }
 
-// ProducerGap: the producer skipped a sequence number.
+// ProducerGap: the producer skipped a sequence number. A producer is a client that numbers its appends, so that a retry is
+// written only once.
 type ProducerGap struct {
 	ExpectedSeq uint64 `json:"expectedSeq"`
 	ReceivedSeq uint64 `json:"receivedSeq"`
@@ -104,7 +107,7 @@ type ProducerConflict struct {
 	Seq uint64 `json:"seq"`
 }
 
-// TooManyProducers: the stream stores the maximum number of producers, and none of them is old enough to be
+// TooManyProducers: the run or plain stream stores the maximum number of producers, and none of them is old enough to be
 // forgotten.
 type TooManyProducers struct {
 	Limit int `json:"limit"`

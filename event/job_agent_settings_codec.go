@@ -4,8 +4,8 @@ import "github.com/runlog/runlog/event/encoding"
 
 // This file has the binary encoding of the commands in job_agent_settings.go.
 
-// encode writes: agent; paused flag [flag]; concurrency flag [uvarint]; keepWaiting flag [flag]. A field without a value
-// stays as it is.
+// encode writes the agent's name, and then Paused (a flag), Concurrency (a uvarint) and KeepWaiting (a flag). Each of these three
+// is optional: a flag before it says whether its value follows. The command does not change a setting that has no value.
 func (c SetAgent) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Agent))
@@ -21,20 +21,20 @@ func (c SetAgent) encode(dst []byte) []byte {
 	return w.B
 }
 
-func decodeSetAgent(w *wireDecoder) Command {
-	c := SetAgent{Agent: AgentName(w.Text())}
-	if w.Flag() {
-		c.Paused = new(w.Flag())
+func decodeSetAgent(d *wireDecoder) Command {
+	c := SetAgent{Agent: AgentName(d.Text())}
+	if d.Flag() {
+		c.Paused = new(d.Flag())
 	}
-	if w.Flag() {
-		c.Concurrency = new(int(w.Uvarint()))
+	if d.Flag() {
+		c.Concurrency = new(int(d.Uvarint()))
 	}
-	if w.Flag() {
-		c.KeepWaiting = new(w.Flag())
+	if d.Flag() {
+		c.KeepWaiting = new(d.Flag())
 	}
 	return c
 }
 
 // encode writes: paused flag.
 func (c PauseAgents) encode(dst []byte) []byte { return encoding.AppendFlag(dst, c.Paused) }
-func decodePauseAgents(w *wireDecoder) Command { return PauseAgents{Paused: w.Flag()} }
+func decodePauseAgents(d *wireDecoder) Command { return PauseAgents{Paused: d.Flag()} }

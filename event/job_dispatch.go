@@ -38,7 +38,7 @@ const (
 	WaitTime    WaitReason = "time"    // its start time has not come, or it sleeps
 	WaitMessage WaitReason = "message" // it waits for a queued run of its thread
 	WaitCalls   WaitReason = "calls"   // it waits for runs that it has called
-	WaitCaller  WaitReason = "caller"  // it is a deferred child, and its caller is open
+	WaitCaller  WaitReason = "caller"  // it is a deferred child, which starts only after the run that created it has ended
 	WaitLimit   WaitReason = "limit"   // its limit is reached
 	WaitPause   WaitReason = "pause"   // its agent is paused
 	WaitHost    WaitReason = "host"    // it is ready, and a claim can get it
@@ -58,7 +58,7 @@ const (
 	TurnCome    Turn = 0 // the run has had its turn, or was never queued
 	TurnQueued  Turn = 1 // it waits for older runs
 	TurnSkipped Turn = 2 // it was cancelled before its turn, another run has taken its messages, or it is a deferred child that was not needed
-	TurnPassed  Turn = 3 // it has had its turn, and is one of [RetryNote.Passed]
+	TurnPassed  Turn = 3 // it ended without any work, and an earlier run's retry has bypassed it
 )
 
 // Dispatch is what the cluster keeps about a run to decide which host gets it, and when. Most runs have the zero value,
@@ -69,7 +69,7 @@ type Dispatch struct {
 	StartAt Time
 	// Await is set while the run waits for its start time, or after a [ReleaseToWait].
 	Await Await
-	Place Place
+	Place Place // the state of its concurrency slot
 	Turn  Turn
 	// TakenBy is the run whose inbox has taken the messages of this one.
 	TakenBy RunID
@@ -77,8 +77,8 @@ type Dispatch struct {
 	Caller RunID
 	// NewestChild is the order of creation of the last run that this one has called, or 0.
 	NewestChild uint64
-	// NewestAsker is set while the run is queued. It is the stream id of the newest run whose interrupt was open when this
-	// run was created.
+	// NewestAsker is set while the run is queued. It is the stream id of the newest run that had a pending interrupt when this
+	// run was created. When this run gets its turn, the interrupts of newer runs are cancelled.
 	NewestAsker [16]byte
 	// Hosted says that a host has acquired the run after its creation, and has written the first event. Such a run belongs to
 	// that host, and no claim gets it.
@@ -86,10 +86,10 @@ type Dispatch struct {
 	// TakenOver says that a claim has got the run after the death of a host. From then on, Apply looks for progress in its
 	// events. HasSteps says that it has seen a step record there.
 	TakenOver, HasSteps bool
-	GivenBack           GivenBack
-	Suspicion
-	Ending
-	Job
+	GivenBack           GivenBack // the hosts whose code could not follow its step records
+	Suspicion                     // the evidence that it crashes its hosts
+	Ending                        // its timeouts, why it is stopped, and the state of a deferred child
+	Job                           // what it passes on to children and retries, such as its priority
 }
 
 // OrZero returns the value that d stands for.
@@ -103,19 +103,21 @@ func (d *Dispatch) OrZero() Dispatch {
 // Limited reports whether the run has a limit.
 func (d *Dispatch) Limited() bool { return d != nil && d.Limit.Key != "" }
 
-// Deferred reports whether the run waits for its thread, or for what Await names.
+// Deferred reports whether the run waits for its thread, or for what Await names. This covers more than deferred children.
 func (d *Dispatch) Deferred() bool { return d != nil && (d.Turn == TurnQueued || d.Await != Await{}) }
 
-// PlacedWith reports whether a run with that lease has a concurrency slot. Otherwise it must wait for one before it gets a host.
+// PlacedWith reports whether a run with that lease has a concurrency slot ("place"). Otherwise it must wait for one before it
+// gets a host. It has one if its lease is held, or has expired ("lapsed") and the run has kept its slot.
 func (d *Dispatch) PlacedWith(lease LeaseState) bool {
 	return lease == LeaseStateHeld || lease == LeaseStateLapsed && (d == nil || d.Place != PlaceLeft)
 }
 
-// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. An expired lease keeps a slot for
-// the next host, unless the run has left it.
+// PlaceWith returns how a run counts in its limit, if its lease is held or has expired. With [PlaceTaken] it uses a slot, and
+// with [PlaceYielded] it does not. An expired lease keeps a slot for the next host, unless the run had none when the lease
+// expired ([PlaceLeft]).
 func (d *Dispatch) PlaceWith(lease LeaseState) Place {
 	switch {
-	case d.Place == PlaceLeft: // if the lease is held, its host has come back
+	case d.Place == PlaceLeft: // it has no slot, even if its host has come back and holds the lease again
 		return PlaceYielded
 	case lease != LeaseStateHeld:
 		return PlaceTaken
@@ -126,7 +128,7 @@ func (d *Dispatch) PlaceWith(lease LeaseState) Place {
 // TimedOut reports whether the run must end as failed, with [CodeRunTimeout].
 func (d *Dispatch) TimedOut() bool { return d != nil && d.Stop == StopTimeout }
 
-// AwaitStart returns what a run with its turn waits for at that time.
+// AwaitStart returns what a run waits for if it gets its turn at the time now: its start time, or nothing if that has come.
 func (d *Dispatch) AwaitStart(now Time) Await {
 	if d.StartAt > now {
 		return Await{Until: d.StartAt}
@@ -137,7 +139,8 @@ func (d *Dispatch) AwaitStart(now Time) Await {
 // Unheard reports whether the run is queued or was skipped. Then no agent has seen its messages, and they are in no history.
 func (d *Dispatch) Unheard() bool { return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped) }
 
-// Passed reports whether the retry of an earlier run has passed this one. Then its messages are not on the retry's branch.
+// Passed reports whether the forced retry of an earlier run has bypassed this one: see [RetryNote.Passed]. Then the messages
+// of this run are not on the retry's branch.
 func (d *Dispatch) Passed() bool { return d != nil && d.Turn == TurnPassed }
 
 // Wait returns what an open run without a host waits for. It knows neither pauses nor whether the run's limit is reached.

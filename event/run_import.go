@@ -23,6 +23,7 @@ func ImportOf(metadata []byte) (Import, bool) {
 	var m struct {
 		Import Import `json:"import"`
 	}
+	// Most runs are not imported. The search for the field's name spares them the parsing.
 	if !bytes.Contains(metadata, []byte(`"import"`)) || json.Unmarshal(metadata, &m) != nil || m.Import.Digest == "" {
 		return Import{}, false
 	}
@@ -39,13 +40,13 @@ func ParseTimestamp(value []byte) (Time, bool) {
 	}
 	n, err := strconv.ParseFloat(string(value), 64)
 	switch {
-	case err != nil || !(n >= 0 && n < 1e19):
+	case err != nil || !(n >= 0 && n < 1e19): // the negation also rejects NaN
 		return 0, false
-	case n >= 1e18:
+	case n >= 1e18: // nanoseconds
 		n /= 1e6
-	case n >= 1e15 && n < 1e16:
+	case n >= 1e15 && n < 1e16: // microseconds
 		n /= 1e3
-	case n >= 1e9 && n < 1e10:
+	case n >= 1e9 && n < 1e10: // seconds
 		n *= 1e3
 	}
 	return Time(n + 0.5), true

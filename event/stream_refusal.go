@@ -2,6 +2,9 @@ package event
 
 import "fmt"
 
+// This file has the refusals about plain streams. A plain stream is a log of the Durable Streams protocol that is no run. A fork
+// is a stream that begins with the messages of another log, its source, up to an offset.
+
 // Values of the refusals of commands about plain streams, for errors.Is.
 var (
 	ErrStreamNotFound    error = &StreamNotFound{}

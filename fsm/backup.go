@@ -17,7 +17,8 @@ import (
 // includes the events of archived runs. So Backup needs the archive, but a restore of the backup does not.
 func (m *Machine) Backup(ctx context.Context, w io.Writer) error { return m.BackupNoting(ctx, w, nil) }
 
-// BackupNoting is like [Machine.Backup], and records secure as [stored.BackupInfo.Secure].
+// BackupNoting is like [Machine.Backup], and also records in the backup's header whether the cluster is secure. nil means that
+// this is not known: see [stored.BackupInfo.Secure].
 func (m *Machine) BackupNoting(ctx context.Context, w io.Writer, secure *bool) error {
 	return m.backup(ctx, w, secure, true)
 }
@@ -37,7 +38,7 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 	if err != nil {
 		return err
 	}
-	defer st.ReleaseLong()
+	defer st.ReleaseLong() // the counterpart of HoldStore
 	// The header of the backup stays in this buffer until the first read from the archive has succeeded. So if the archive
 	// is down, nothing has reached w yet, and the caller can still respond with an error instead of a truncated backup.
 	out := bufio.NewWriter(w)
@@ -76,6 +77,7 @@ func RestoreBackup(ctx context.Context, f *os.File, cfg Config) (stored.BackupIn
 		return info, stored.Report{}, err
 	}
 	err = m.Restore(io.NopCloser(export))
+	// The backup's header lacks these fields, so they come from the restored state.
 	info.Keys, info.ArchivedRuns = m.AccessKeys(), m.Archive().Runs
 	info.OpenRuns, info.Paused = uint64(len(m.state.OpenRuns.BySID)), m.Agents().Paused
 	if cerr := m.Close(); err == nil {

@@ -28,17 +28,18 @@ func conditioned(r *route, handler request.Handler) request.Handler {
 
 // setCondition attaches the request's condition to its context, so that Apply checks it together with the command.
 func setCondition(c *gin.Context, r *route) error {
-	condition, err := request.ReadCondition(c.Request.Header, nil)
+	condition, err := request.ReadCondition(c.Request.Header, nil) // nil: runs and schedules have no ETags
 	operation, ofRun := strings.CutPrefix(r.path, "/v1/runs/:runId")
 	switch {
 	// These routes cannot check a condition: they are about no run, or they propose no command (a renewal), or many (a replay).
-	// RefuseCondition rejects Expected-Offset and an If-Match with ETags.
+	// RefuseCondition reads the headers again, so its error replaces err. It rejects Expected-Offset and an If-Match with ETags.
 	case !ofRun, operation == "/lease" && r.method == http.MethodPut, operation == "/replay":
 		err = request.RefuseCondition(c.Request)
 	case operation == "/events":
 		condition.Tail = nil // the append carries Expected-Offset itself
 	}
-	// Exists is set by If-Match, and requires that the run exists. Only an append needs this, because it could create the run.
+	// Exists is set by If-Match, and requires that the run exists. Only an append needs this check, because only an append would
+	// create a missing run.
 	condition.Exists = condition.Exists && operation == "/events"
 	if err == nil && ofRun {
 		condition.Run, err = request.RunID(c)

@@ -26,7 +26,8 @@ type Config struct {
 	Leases Leases
 	// Claims give ready runs to hosts. If nil, their routes do not exist.
 	Claims Claims
-	// Waits has the inboxes and calls of runs. If nil, their routes do not exist.
+	// Waits has what a run can wait for: the messages in its inbox, and the child runs that it calls. If nil, their routes do
+	// not exist.
 	Waits Waits
 	// Schedules are those of this node's state. If nil, their routes do not exist.
 	Schedules Schedules
@@ -56,8 +57,9 @@ type Config struct {
 	Registry *prometheus.Registry
 	// OnAnswer is called after each response, with the pattern of the request's route or "". It can be nil.
 	OnAnswer func(r *http.Request, route string, status int)
-	// OnIgnored is called at the end of a successful request with unknown names, with its route and the value of the header
-	// Runlog-Ignored. The names come from the client, so they can be user data. It can be nil.
+	// OnIgnored is called at the end of a successful request with parameters or fields that the node does not know. It gets the
+	// route, and the names as the header Runlog-Ignored lists them. They come from the client, so they can be user data. It can
+	// be nil.
 	OnIgnored func(route, names string)
 	// Commands is ignored.
 	//

@@ -13,7 +13,8 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// agent manages the process of the ACP agent. It starts one whenever a caller needs the agent and none is running.
+// agent manages the process of the coding agent, which speaks ACP (the Agent Client Protocol) over its standard input and output.
+// It starts a process whenever a caller needs the agent and none is running.
 type agent struct {
 	cfg     *Config
 	handler jsonrpc.Handler
@@ -87,7 +88,7 @@ func (a *agent) ensureRunning(ctx context.Context) (*process, error) {
 			// The connection to the process has ended. Wait for the end of all that it has started, and then start a new process.
 			<-p.exited // its tools must not run at the same time as those of the next process
 		default:
-			a.repeatLogin(p)
+			a.repeatLogin(p) // sends the last login, unless the process has got it
 			return p, nil
 		}
 	}
@@ -99,6 +100,7 @@ func (a *agent) ensureRunning(ctx context.Context) (*process, error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// The result is stored also after a success, which clears startErr.
 	if a.startErr, a.failedAt = err, time.Now(); err != nil {
 		return nil, err
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// session is this process's state of one ACP session. In the log, the session is a thread. In the agent, it is a
-// session with another id, the native id.
+// session is this process's state of one conversation with the agent, which the Agent Client Protocol (ACP) calls a session. In
+// the log, the session is a thread. In the agent, it has another id, the native id.
 type session struct {
 	id event.ThreadID
 	// turnLock is held during a turn, which lasts from a prompt to the agent's response.
 	turnLock turnLock
-	// gate is held from a read of the thread until the run that depends on this read is created.
+	// gate is held from a read of the thread until the run that depends on this read is created. So no other prompt or cancel of
+	// this host comes in between.
 	gate channelMutex
 	// activity signals that the agent has sent something, or that somebody wants to use the session.
 	activity chan struct{}
@@ -24,7 +25,7 @@ type session struct {
 	mu             sync.Mutex
 	agentSessionID string          // the native id
 	process        *process        // the last process that knew the session by that id; nil: none
-	params         json.RawMessage // with which that process has opened the session; nil: it has not
+	params         json.RawMessage // the parameters with which that process opened it; nil: not open
 	loading        *loading        // nil unless the host is restoring the session in the agent
 	openResponse   json.RawMessage // the agent's response when it opened the session, with the current modes and options
 
@@ -38,8 +39,8 @@ type session struct {
 	permissionRequests []*permissionRequest // queued: no interrupt was raised for them yet
 
 	reservations int  // prompts and other requests that need the session for themselves
-	recording    bool // a task records what the agent sends without a prompt
-	recheck      bool // that task must check again
+	recording    bool // a goroutine writes to the log what the agent sends without a prompt
+	recheck      bool // that goroutine was woken again, and must look for more work before it ends
 }
 
 func newSession(id event.ThreadID) *session {

@@ -13,7 +13,8 @@ import (
 )
 
 // A new process of the agent has lost the settings of a session, such as its mode. This file stores each change in the
-// session's record, and repeats the settings after a restart.
+// session's record, and repeats the settings after a restart. The record is what the cluster stores so that any host can open the
+// session again.
 
 const (
 	methodSetMode   = "session/set_mode"
@@ -58,7 +59,7 @@ func (s setting) subject() string {
 	return s.Method + " " + s.param("configId")
 }
 
-// choose makes a setting the newest one.
+// choose adds a setting to the record as the newest one, and removes the older value of the same setting.
 func (r *record) choose(chosen setting) {
 	r.Choices = append(slices.DeleteFunc(r.Choices, func(s setting) bool { return s.subject() == chosen.subject() }), chosen)
 }
@@ -68,8 +69,9 @@ func (r *record) forgetMode() {
 	r.Choices = slices.DeleteFunc(r.Choices, func(s setting) bool { return s.mode() != "" })
 }
 
-// changedBy records the settings that the agent reports, and returns those that are changes. While the session is
-// being restored, nothing is a change.
+// changedBy updates s.openResponse, which has the session's current mode and options, with the settings that the agent reports.
+// It returns a request for the reported mode, and one for each option with a new value. While the session is being restored, it
+// returns none.
 func (s *session) changedBy(reported translation.Settings) []setting {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,9 +93,9 @@ func (s *session) changedBy(reported translation.Settings) []setting {
 	return changes
 }
 
-// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a
-// client's setting, that setting comes first. Only the goroutine that reads from the agent calls storeSettings. So the
-// record has the agent's order, and has each change before a client sees it.
+// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
+// request to change a setting, chosen has that request, which is stored first. Only the goroutine that reads from the agent calls
+// storeSettings. So the record has the agent's order, and has each change before a client sees it.
 func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting) error {
 	reported := translation.SettingsIn(raw)
 	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
@@ -109,6 +111,7 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	}
 	_, err := h.records.change(h.ctx, s, func(r *record) {
 		for _, c := range changes {
+			// Unsure says that the mode stands only in the text of a reply.
 			if reported.Unsure && !isCautiousMode(c.mode()) {
 				r.forgetMode() // a restarted agent uses its own default
 			} else {

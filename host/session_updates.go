@@ -9,6 +9,8 @@ import (
 
 // The agent reports its work in updates. This file passes each update to the session's open run. While no run is open, the updates
 // wait in a buffer for the next one.
+//
+// A turn is the agent's work on one prompt, and can have several runs. A scribe translates the updates of one run into events.
 
 // maxPendingBytes limits the updates that wait for the next run. The oldest ones are dropped first.
 const maxPendingBytes = 32 << 20
@@ -26,11 +28,12 @@ func (s *session) update(raw json.RawMessage) (pending bool) {
 		}
 		s.mu.Unlock()
 		s.signalActivity()
+		// run.update returns false if the run has ended.
 		if run.update(raw) {
 			return false
 		}
 		s.mu.Lock()
-		if s.openRun == run { // the run has ended without its turn
+		if s.openRun == run { // the run has ended, but its turn has not detached it
 			s.openRun = nil
 		}
 		s.mu.Unlock()
@@ -42,9 +45,9 @@ func (s *session) update(raw json.RawMessage) (pending bool) {
 func (s *session) bufferUpdate(raw json.RawMessage) bool {
 	subject, kind := translation.SubjectOf(raw)
 	// While the agent loads the session, it repeats the conversation, which the log has already. Only its list of commands is news.
-	// The loader watches the repeated messages, to learn whether the agent still knows the last prompt.
+	// s.loading watches the repeated messages, to learn whether the agent still knows the last prompt.
 	if s.loading != nil && kind != "available_commands_update" {
-		if subject != translation.AboutSession {
+		if subject != translation.AboutSession { // it is part of the conversation, and not about settings, the title or usage
 			s.loading.observe(translation.UserText(raw))
 			s.signalActivity()
 		}
@@ -95,7 +98,7 @@ func (s *session) detach() *heldRun {
 	return run
 }
 
-// nextScribe returns the scribe for the first run of a turn.
+// nextScribe returns the scribe for the first run of a turn. It follows on from the session's last scribe, if there is one.
 func (s *session) nextScribe(run event.RunID, epoch event.Epoch) *translation.Scribe {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,16 +7,20 @@ import (
 
 // In a long chat, a model writes a summary that replaces the older messages in later prompts. A run stores it as an
 // ACTIVITY_SNAPSHOT with the content {"text": the summary, "before": the id of the first message that it does not cover}.
-// This file tracks the newest summary while a transcript is folded. It also tracks the "uncovered" tool calls, whose outcome the
-// summary cannot know, and which therefore must stay in the prompt.
+// This file tracks the newest summary while a transcript is folded.
+//
+// It also tracks the "uncovered" tool calls, whose outcome the summary cannot know. For example, a call waits for an approval
+// while the summary is written, and gets its result later. Such a call must stay in the prompt, even if it is older than
+// "before".
 
 // summaryType is the activityType of a summary, and the field of the metadata that marks it in a [ShortConversation].
 const summaryType = "runlog.summary"
 
-// newestSummary is what a transcript knows about its newest summary; see [ShortConversation]. It comes from the summary's event and
-// not from its message, because an edit can copy the message into a branch that it does not describe.
+// newestSummary is what a transcript knows about its newest summary; see [ShortConversation]. It is taken from the summary's
+// event, not from the message that this event adds to the transcript. When a user edits the chat, that message can be copied into
+// a branch of the conversation that the summary does not describe.
 type newestSummary struct {
-	id, text, before string            // JSON strings, or "" without a summary. before is the id of the message at the cut
+	id, text, before string            // JSON strings, or "" without a summary. before is the first message that it does not cover
 	uncovered        map[string]bool   // the calls whose outcome the summary cannot know
 	interruptCalls   map[string]string // the call that each interrupt is about, by the interrupt's id
 }
@@ -45,6 +49,7 @@ func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 		content := f.get(fContent)
 		s.id, s.text, s.before = string(f.get(fMessageID)), string(scan.Member(content, "text")), string(scan.Member(content, "before"))
 		s.uncovered = conv.openCalls()
+	// Record which call each interrupt is about, for the case RUN_STARTED below.
 	case f.typ == event.TypeRunFinished:
 		interrupts := scan.Elements(scan.Member(f.get(fOutcome), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
@@ -53,9 +58,11 @@ func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 			}
 		}
 	case s.id == "": // without a summary, no call is uncovered
-	case f.typ == event.TypeToolCallResult:
+	case f.typ == event.TypeToolCallResult: // the result is newer than the summary
 		put(&s.uncovered, string(f.key(fToolCallID)), true)
-	case f.typ == event.TypeRunStarted: // after a failed tool, its interrupt opens again although the call has a result
+	// A decision on an interrupt is newer than the summary, too. Its call may have a result already, and so not be uncovered yet:
+	// after a tool has failed, its interrupt opens again.
+	case f.typ == event.TypeRunStarted:
 		decisions := scan.Elements(scan.Member(f.get(fInput), "resume"))
 		for v, ok := decisions.Next(); ok; v, ok = decisions.Next() {
 			if call, found := s.interruptCalls[goString(scan.Member(v, "interruptId"))]; found {

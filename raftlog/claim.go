@@ -19,6 +19,8 @@ import (
 //   - A pick is a run that the leader has chosen for the claim, and reserves for a short time. Nothing is written yet: the
 //     caller must acquire the run with a command.
 //   - If a run is created while the claim waits, the leader can acquire that run for the claim, in the same log entry.
+//
+// The lessor is the leader's loop that expires leases, and it also tracks the claims. A lessorClient reaches it from any node.
 
 // Picked is the leader's response to a claim.
 type Picked struct {
@@ -74,13 +76,13 @@ func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (P
 	return cs.request(ctx, c, wait)
 }
 
-// request retries a claim until a leader responds. Two times limit this: end is when the claim stops waiting for runs, and
+// request retries a claim until a leader responds. Two times limit this: waitEnd is when the claim stops waiting for runs, and
 // giveUp is when the claim has been without a leader for too long.
 func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
-	l, end, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
+	l, waitEnd, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
 	for giveUp := time.Now().Add(l.leaderWait); ; {
 		changed, began := l.leadership.changed.C(), time.Now()
-		picked, err := cs.requestOnce(ctx, changed, &PickArgs{c, time.Until(end)})
+		picked, err := cs.requestOnce(ctx, changed, &PickArgs{c, time.Until(waitEnd)})
 		if err == nil {
 			return picked, nil
 		}
@@ -90,8 +92,8 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 		case stopErr != nil:
 			// The node closes, or ctx has ended.
 			err = stopErr
-		case time.Now().Before(giveUp) && time.Since(end) <= l.leaderWait:
-			// There is time for another attempt.
+		case time.Now().Before(giveUp) && time.Since(waitEnd) <= l.leaderWait:
+			// There is time for another attempt: neither the time without a leader nor the time since waitEnd exceeds leaderWait.
 			continue
 		}
 		// The claim has failed. If an attempt had an unknown outcome, the leader may have acquired runs for the claim. The caller
@@ -106,7 +108,7 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 	}
 }
 
-// requestOnce is one attempt. It ends when the leader changes.
+// requestOnce is one attempt, at this node if it leads, and otherwise at the leader. It ends when the leader changes.
 func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args *PickArgs) (picked Picked, err error) {
 	l := cs.lessorClient
 	if lt := l.leadership.leaderTerm.Load(); lt != nil {
@@ -169,7 +171,7 @@ func (cs Claims) gotNothing(ctx context.Context, key event.IdempotencyKey) bool 
 // Unserved reports whether one of these runs is ready, and no host for it is alive. It is false unless this node is the leader.
 func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
 	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
-		cs.lessorClient.lessor.withClaims(lt, func(cs *lease.Claims) { unserved = cs.Unserved(runs) })
+		cs.lessorClient.lessor.withClaims(lt, func(claims *lease.Claims) { unserved = claims.Unserved(runs) })
 	}
 	return unserved
 }
@@ -178,7 +180,7 @@ func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
 // when a further host begins to take such runs: see [lease.Claims.Unclaimed]. ok is false unless this node is the leader.
 func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
-		cs.lessorClient.lessor.withClaims(lt, func(cs *lease.Claims) { newestHost, ok = cs.Unclaimed(runs) })
+		cs.lessorClient.lessor.withClaims(lt, func(claims *lease.Claims) { newestHost, ok = claims.Unclaimed(runs) })
 	}
 	return newestHost, ok
 }
@@ -195,7 +197,8 @@ type WithdrawReply struct {
 	Unused bool // earlier versions have [Empty] here, and gob needs a field that both sides know
 }
 
-// Pick responds to the claim of a follower. The claim ends with the follower's process, so that it gets no runs afterwards.
+// Pick responds to the claim of a follower. It is a method of the follower's connection, so that the claim ends when that
+// connection closes. Otherwise the claim of a dead follower could still get runs.
 func (s *connection) Pick(args *PickArgs, reply *Picked) (err error) {
 	lt := s.leaderTerm()
 	if lt == nil {
@@ -219,8 +222,8 @@ func (s *service) Withdraw(key *event.IdempotencyKey, reply *WithdrawReply) erro
 }
 
 // withClaims calls f, under the lessor's lock, with the leader's record of waiting claims and ready runs. That record is part
-// of the lessor's core, which first gets all changes that were applied. withClaims returns false, and does not call f, if the
-// leader term lt is over, or if the lessor has not loaded its leases yet.
+// of l.core, the lessor's state in memory, which first gets all changes that were applied. withClaims returns false, and does
+// not call f, if the leader term lt is over, or if the lessor has not loaded its leases yet.
 func (l *lessor) withClaims(lt *leaderTerm, f func(*lease.Claims)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,8 +13,11 @@ import (
 // This file is the leader's side of a renewal. The leader extends the lease in memory, and then lets a majority confirm that it
 // still leads. lease_renewal.go is the caller's side.
 //
-// The core is the [lease.Lessor] that has all leases in memory. A verdict is a command with which the leader ends a lease or a
-// run. While a verdict about a lease has no result yet, a renewal of that lease waits, and is then tried again.
+// The lessor is the leader's loop that expires leases. Its core is the [lease.Lessor] that has all leases in memory, for the
+// leader term l.servedTerm. A lock is a lease on a name instead of a run, and is renewed in the same way.
+//
+// A verdict is a command with which the leader ends a lease or a run. While a verdict about a lease has no result yet, a renewal
+// of that lease waits, and is then tried again.
 
 // remaining implements [Node.LeaseRemaining], and [Node.LockRemaining] for a lock.
 func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
@@ -44,11 +47,11 @@ func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) 
 	}
 	for len(todo) > 0 {
 		verdictDone := l.verdictDone.C()
-		awaitingVerdict, write, err := l.extend(ctx, lt, renewals, results, todo)
+		awaitingVerdict, toWrite, err := l.extend(ctx, lt, renewals, results, todo)
 		if err != nil {
 			return nil, err
 		}
-		if err := l.write(ctx, renewals, results, write); err != nil {
+		if err := l.write(ctx, renewals, results, toWrite); err != nil {
 			return nil, err
 		}
 		todo = awaitingVerdict
@@ -65,6 +68,7 @@ func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) 
 	if err := awaitNextRound(ctx); err != nil {
 		return nil, err
 	}
+	// The thorough check also waits for Raft's main loop, so a leader whose disk hangs confirms no renewal.
 	if _, err := l.quorumCheck.thorough.await(ctx); err != nil {
 		return nil, err
 	}
@@ -94,7 +98,7 @@ func awaitNextRound(ctx context.Context) error {
 
 // extend extends the leases of the renewals in todo. It returns the renewals that must wait for a verdict, and those
 // that must be written to the log.
-func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal, results []RenewResult, todo []int) (awaitingVerdict, write []int, err error) {
+func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal, results []RenewResult, todo []int) (awaitingVerdict, toWrite []int, err error) {
 	var unknown []int
 	l.mu.Lock()
 	if l.servedTerm != lt {
@@ -121,7 +125,7 @@ func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal,
 		results[i] = RenewResult{ExpiresInMs: r.Left.Milliseconds(), CancelRequested: r.CancelRequested}
 		// The lease had expired, or is now longer than the log says. A new leader must know that.
 		if r.Write {
-			write = append(write, i)
+			toWrite = append(toWrite, i)
 		}
 	}
 	l.mu.Unlock()
@@ -130,7 +134,7 @@ func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal,
 			return nil, nil, err
 		}
 	}
-	return awaitingVerdict, write, nil
+	return awaitingVerdict, toWrite, nil
 }
 
 func (l *lessor) extendOne(r *Renewal) (lease.Renewal, error) {
@@ -160,19 +164,19 @@ func (l *lessor) unrenewable(ctx context.Context, r *Renewal) (event.Refusal, er
 	return &event.RunEnded{TerminalOffset: *run.TerminalOffset}, nil
 }
 
-// write appends the renewals at the positions in which to the log, because the next leader must know them. They go directly
+// write appends the renewals at these positions to the log, because the next leader must know them. They go directly
 // into the queue, past the limit on pending proposals. So an overload ends no run.
-func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewResult, which []int) error {
-	if len(which) == 0 {
+func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewResult, positions []int) error {
+	if len(positions) == 0 {
 		return nil
 	}
-	commands := make([][]byte, len(which))
-	for k, i := range which {
+	commands := make([][]byte, len(positions))
+	for k, i := range positions {
 		r := &renewals[i]
 		commands[k] = event.AppendCommand(nil, event.ReviveLease{Run: r.Run, Epoch: r.Epoch, LeaseMs: r.LeaseMs})
 	}
-	// true marks the commands like those of another node, which are never forwarded to a new leader.
-	queued, err := l.queue.add(make([]queuedCommand, 0, len(which)), true, commands...)
+	// The argument true is fromPeer. Like the commands of another node, these are then never forwarded to a new leader.
+	queued, err := l.queue.add(make([]queuedCommand, 0, len(positions)), true, commands...)
 	if err != nil {
 		return err
 	}
@@ -189,7 +193,7 @@ func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewR
 			return o.err
 		}
 		if o.result.Refusal != nil {
-			results[which[k]] = RenewResult{Refusal: o.result.Refusal}
+			results[positions[k]] = RenewResult{Refusal: o.result.Refusal}
 		}
 	}
 	return nil

@@ -36,19 +36,19 @@ const (
 )
 
 // expect is called before a group gets its results. The group has this many commands, and its commit took this long.
-func (g *commitDelay) expect(q *queue, commands int, took time.Duration) {
+func (d *commitDelay) expect(q *queue, commands int, took time.Duration) {
 	// For example, 100 commands were ever queued, and the group has 8. Its writers are back when the count reaches 108.
-	g.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxCommitDelay))})
+	d.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxCommitDelay))})
 }
 
 // wait returns when the next group should leave.
-func (g *commitDelay) wait(q *queue) {
-	e := g.expected.Swap(nil)
+func (d *commitDelay) wait(q *queue) {
+	e := d.expected.Swap(nil)
 	if e == nil {
 		return
 	}
-	if g.pause > 0 {
-		g.pause--
+	if d.pause > 0 {
+		d.pause--
 		return
 	}
 	left := time.Until(e.until)
@@ -67,11 +67,11 @@ func (g *commitDelay) wait(q *queue) {
 	case <-late.C:
 	}
 	if time.Now().Before(e.until) { // a timer can be a millisecond late, so the clock decides
-		g.credit = min(g.credit+1, maxCredit)
+		d.credit = min(d.credit+1, maxCredit)
 		return
 	}
-	g.credit -= missCost
-	if g.credit < 0 {
-		g.credit, g.pause = 0, undelayedGroups
+	d.credit -= missCost
+	if d.credit < 0 {
+		d.credit, d.pause = 0, undelayedGroups
 	}
 }

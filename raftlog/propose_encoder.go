@@ -25,7 +25,7 @@ const maxCompressions = 4
 type encoder struct{ zstd *zstd.Encoder }
 
 func newEncoder() encoder {
-	// NewWriter fails only for wrong options. Without a writer, it has nothing to close.
+	// NewWriter fails only for wrong options. The encoder gets no io.Writer (nil), so it need not be closed.
 	z, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(maxCompressedBytes),
 		zstd.WithAllLitEntropyCompression(true), // otherwise this level stores base64 as it is
 		zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxCompressions)))
@@ -50,7 +50,8 @@ func (e encoder) encode(a *event.Append, level event.Level) []byte {
 		if !compressible(ev) {
 			return nil
 		}
-		// A frame is used even if it is no smaller than its event. Otherwise each node would try to compress the event again.
+		// A frame is used even if it is no smaller than its event. Otherwise each node would try to compress the event again when
+		// it stores it.
 		from := len(*buf)
 		*buf = e.zstd.EncodeAll(ev.Raw, *buf)
 		frame := (*buf)[from:]

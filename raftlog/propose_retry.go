@@ -12,8 +12,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// After an unknown outcome, a command that cannot take effect twice is sent again. The first attempt may have been written, so
-// a refusal of the retry does not mean that nothing was. This file finds the right result for the caller. There are three:
+// If a proposer cannot tell whether its command was written, it sends the command again, provided that a second copy does no
+// harm. The first attempt may have been written, so a refusal of the retry does not mean that nothing was. This file finds the
+// right result for the caller. There are three:
 //
 //   - The retry's result, if the first attempt cannot have changed it.
 //   - A success without the refusal, if what the caller wanted is true now.

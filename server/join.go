@@ -28,17 +28,18 @@ func (n *Node) join(ctx context.Context) {
 	c := n.cfg
 	trust, err := c.Security.Trust(c.JoinAccess)
 	config := client.Config{Servers: c.Join, RetryFor: 5 * time.Second, TLS: trust, Access: c.JoinAccess}
-	var all *client.Client
+	var allServers *client.Client // a client for all servers in c.Join
 	if err == nil {
-		all, err = client.New(config)
+		allServers, err = client.New(config)
 	}
 	if err != nil {
 		n.fail(fmt.Errorf("join: %w", err))
 		return
 	}
-	warnings := rate.Sometimes{First: 5, Interval: warnEvery} // an outdated list can stay for ever
+	// A member with an outdated c.Join can retry for ever, so its warnings are limited.
+	warnings := rate.Sometimes{First: 5, Interval: warnEvery}
 	for ctx.Err() == nil {
-		final, err := n.joinOnce(ctx, all, config)
+		final, err := n.joinOnce(ctx, allServers, config)
 		if err == nil {
 			c.log.Info("joined")
 			return
@@ -60,23 +61,27 @@ func (n *Node) join(ctx context.Context) {
 //
 // For a new node, each rejection is final. But a node that is or was in a cluster with other members may be restarted with a
 // Config.Join that is out of date, and must keep running. For such a member, only a rejection by its own cluster is final.
-func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.Config) (final bool, err error) {
-	localView, err := n.raft.Cluster(ctx) // after a restore, it has the new id before the state does
+func (n *Node) joinOnce(ctx context.Context, allServers *client.Client, config client.Config) (final bool, err error) {
+	// The cluster id comes from the Raft node. After a restore, that node has the new id before the state machine has it.
+	localView, err := n.raft.Cluster(ctx)
 	if err != nil {
 		return false, err
 	}
-	c, clusterID, views := n.cfg, localView.ClusterID, all.ClusterViews(ctx)
-	// A node without data has no cluster id. Alone says that the node has always been the only member of its cluster.
+	c, clusterID, views := n.cfg, localView.ClusterID, allServers.ClusterViews(ctx)
+	// A member has data, and so a cluster id, and has not always been alone in its cluster.
 	member := clusterID != "" && !datadir.Alone(c.Dir)
 	targets, otherCluster := sortTargets(views, clusterID)
 	switch {
 	case otherCluster != nil && (!member || len(targets) == 0):
-		// A listed server is of another cluster. A member ignores it if it has other servers to ask. The error is final only for a
-		// single node with data of its own, because clusters are never merged.
+		// A listed server belongs to another cluster. What follows depends on this node:
+		//
+		//   - It has no data: it tries again later.
+		//   - It has data, and was always alone: it stops, because clusters are never merged.
+		//   - It is a member: it gets here only if it has no other server to ask, and tries again later.
 		return !member && clusterID != "", otherCluster
 	case len(targets) == 0:
-		// No server can be used. Cluster tries for a moment, and returns the clearest cause.
-		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) {
+		// No server can be used. The call Cluster retries for a moment, and so returns the clearest cause.
+		if _, err := allServers.Cluster(ctx); err != nil && !isForbidden(err) {
 			return !member && isRejection(err), err
 		}
 		return false, errors.New("no node has responded in time")
@@ -102,7 +107,7 @@ func sortTargets(views []client.ClusterView, clusterID string) (targets []string
 		case isForbidden(v.Err):
 			// The key may not read the cluster's description, but may still be able to add a node.
 			targets = append(targets, v.Server)
-		case v.Err != nil:
+		case v.Err != nil: // the server has failed, and is left out
 		case theirs != "" && theirs != wanted && clusterID == "":
 			otherCluster = fmt.Errorf("--join names nodes of two clusters, %s and %s: run runlog doctor with all addresses", wanted, theirs)
 		case theirs != "" && theirs != wanted:
@@ -117,7 +122,8 @@ func sortTargets(views []client.ClusterView, clusterID string) (targets []string
 	return targets, otherCluster
 }
 
-// isForbidden reports whether the cluster knows the key, but does not describe itself. A key with operate can still add nodes.
+// isForbidden reports whether the cluster knows this node's access key, but the key lacks the permission for the request. A key
+// that may not read the cluster's description can still have the permission "operate", which allows it to add nodes.
 func isForbidden(err error) bool {
 	p, ok := errors.AsType[*client.Problem](err)
 	return ok && p.Code == "forbidden"

@@ -22,7 +22,7 @@ import (
 // does not depend on the load or on the length of an outage.
 type logShipper struct {
 	cfg           *Config
-	progress      *progress
+	progress      *progress  // how far the backup in the bucket reaches
 	rejectedPause retryPause // the backoff while the bucket rejects uploads
 
 	lock      contextLock // protects the fields below
@@ -36,7 +36,7 @@ type pendingLog struct {
 	name     logName
 	file     *os.File
 	size     int64
-	newestAt time.Time // when its last entry was the newest one
+	newestAt time.Time // when it was built. At that time, it reached up to the newest applied entry
 }
 
 // run ships until ctx ends or the state is closed.
@@ -102,7 +102,8 @@ func (s *logShipper) ship(ctx context.Context) error {
 }
 
 // checkEnd returns an error if the bucket no longer has the object at the end of the backup. If the bucket does not respond
-// quickly, it returns nil: a bucket that only accepts writes must get them, and the next survey reports the failure.
+// quickly, it returns nil: a bucket that only accepts writes must get them, and the next listing of the backup reports the
+// failure.
 func (s *logShipper) checkEnd(ctx context.Context) error {
 	end := s.progress.lastObject()
 	if end.key == "" {
@@ -114,7 +115,7 @@ func (s *logShipper) checkEnd(ctx context.Context) error {
 		return nil
 	}
 	// The object is gone. If the whole folder is gone, keep the object as the end, so that each later upload fails in the same
-	// way. If only the object is lost, forget it: uploads then continue, and a new base closes the gap.
+	// way. If only the object is lost, forget it: uploads then continue, and a new base (a copy of the state) closes the gap.
 	s.progress.recordLoss()
 	if err := s.cfg.CheckFolder(ctx); err != nil {
 		return err
@@ -126,6 +127,8 @@ func (s *logShipper) checkEnd(ctx context.Context) error {
 // prepare makes the entries that are not shipped yet the pending object.
 func (s *logShipper) prepare() error {
 	now, h := time.Now(), logHeader{first: s.progress.next(), secure: s.cfg.Secure}
+	// The object ends at the last applied entry, and has the state hash at that entry. Without new entries, there is nothing to
+	// do.
 	if h.last, h.hash = s.cfg.State.StateHash(); h.last < h.first {
 		return nil
 	}

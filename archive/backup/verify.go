@@ -14,7 +14,8 @@ import (
 )
 
 // This file is the work of `runlog verify --archive`: a trial restore, and a check of each object in the archive. The backup in
-// the archive consists of bases (copies of the state) and log objects (ranges of Raft entries).
+// the archive consists of bases (copies of the state) and log objects (ranges of Raft entries). The archive also has packs,
+// which hold the events of ended runs, and for each pack the files of the SQL tables and of the search index.
 
 // Report is the result of [Verify].
 type Report struct {
@@ -112,7 +113,7 @@ func (v *verifier) checkListing(ctx context.Context, l listing) error {
 
 // checkNewest restores the newest state and checks its packs. It returns the base that it used, if there is one.
 func (v *verifier) checkNewest(ctx context.Context, l listing) (baseName, error) {
-	state, how, err := rebuild(ctx, v.objects, v.src.Cluster, l, 0)
+	state, replayed, err := rebuild(ctx, v.objects, v.src.Cluster, l, 0) // 0: up to the end of the backup
 	loss, lost := errors.AsType[*LossError](err)
 	// The newest state cannot be rebuilt. Rebuild the last good one instead, so that at least its packs are checked.
 	if lost {
@@ -127,8 +128,8 @@ func (v *verifier) checkNewest(ctx context.Context, l listing) (baseName, error)
 	}
 	defer state.close()
 	if !lost {
-		v.Replayed = how
-		for _, err := range how.Skipped {
+		v.Replayed = replayed
+		for _, err := range replayed.Skipped {
 			v.addProblem(err)
 		}
 		if err := v.restore(ctx, state); err != nil {
@@ -180,7 +181,7 @@ func (v *verifier) checkOtherBase(ctx context.Context, l listing, i int) error {
 	}
 	next := l.bases[i+1]
 	if err = state.advance(ctx, l.logs, next.index); err == nil {
-		err = state.confirm(ctx)
+		err = state.confirm(ctx) // compares the state hash, if the next base lies inside a log object
 	}
 	if _, gap := errors.AsType[*gapError](err); gap { // an outage of the bucket leaves such a gap
 		v.Notes = append(v.Notes, fmt.Sprintf("%s cannot replace %s, because %v", base.key(), next.key(), err))

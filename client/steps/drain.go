@@ -19,31 +19,31 @@ var ErrDrained = errors.New("the host is draining")
 // defaultDrainWithin is a little less than the 30 s that Kubernetes waits after SIGTERM.
 const defaultDrainWithin = 25 * time.Second
 
-// lastCallsWithin is how long the last calls of a host may take after the time of its drain. It lets them get past one silent
-// node. If they fail, the leases expire.
+// lastCallsWithin is how long a host's last requests, such as releases, may take after its drain has used up its time. It is
+// long enough to get past one node that does not respond. If the requests fail, the leases expire.
 const lastCallsWithin = 2500 * time.Millisecond
 
 // timeDrain starts the timer of a drain. When the drain has used up its time, the timer calls overdue.
 //
-// The result last is the context for the requests with which a host cleans up, such as releases. It outlives ctx, and ends
+// The result cleanup is the context for the requests with which a host cleans up, such as releases. It outlives ctx, and ends
 // lastCallsWithin after the call of overdue. The caller must call end, and then wait for goroutines.
-func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (last context.Context, end func()) {
-	last, end = context.WithCancel(context.WithoutCancel(ctx))
+func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (cleanup context.Context, end func()) {
+	cleanup, end = context.WithCancel(context.WithoutCancel(ctx))
 	if c.Drain == nil {
-		return last, end
+		return cleanup, end
 	}
 	goroutines.Go(func() {
 		select {
 		case <-c.Drain:
-			if sleep.For(last, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
+			if sleep.For(cleanup, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
 				overdue()
-				_ = sleep.For(last, lastCallsWithin)
+				_ = sleep.For(cleanup, lastCallsWithin)
 				end()
 			}
-		case <-last.Done():
+		case <-cleanup.Done():
 		}
 	})
-	return last, end
+	return cleanup, end
 }
 
 // limitDrain stops the work when a drain has used up its time. The caller must call the result.
@@ -54,18 +54,19 @@ func (x *execution) limitDrain() (end func()) {
 		x.writer.stop(ErrDrained)
 		close(overdue)
 	})
-	if x.claimed == nil && x.config.Drain != nil { // Serve does this for all of its runs
+	// A claimed run comes from Serve, which probes once for all of its runs.
+	if x.claimed == nil && x.config.Drain != nil {
 		x.goroutines.Go(func() { x.config.probeDuringDrain(x.writer.cleanupCtx, x.handle.Client()) })
 	}
 	return end
 }
 
-// probeDuringDrain keeps requests away from nodes that hang, from the start of a drain until the context last ends.
-func (c Config) probeDuringDrain(last context.Context, cluster *client.Client) {
+// probeDuringDrain keeps requests away from nodes that hang, from the start of a drain until the context cleanup ends.
+func (c Config) probeDuringDrain(cleanup context.Context, cluster *client.Client) {
 	select {
 	case <-c.Drain:
-		cluster.AvoidSilentNodes(last)
-	case <-last.Done():
+		cluster.AvoidSilentNodes(cleanup)
+	case <-cleanup.Done():
 	}
 }
 

@@ -10,13 +10,16 @@ import (
 )
 
 // This file turns the error of a step or of an agent into the fields of its record.
+//
+// The "tree" of an error is the error itself and all that it wraps. A failed step returns an [*Error], so the tree shows which
+// steps have led to a failure. A [cause] is the stored description of one error: its name, message and code.
 
 const (
 	// maxErrorChars limits the stored text of a step's error, so that its record always fits into an append.
 	maxErrorChars = 100_000
 	// maxFailureBytes limits a stack, and each text of a cause or of an agent's failure.
 	maxFailureBytes = 32 << 10
-	// maxBy limits the steps that a record names as the reason for a failure.
+	// maxBy limits the length of a record's field By, which names the failed steps that the error wraps.
 	maxBy = 100
 )
 
@@ -33,14 +36,15 @@ type failure struct {
 	stack string
 	own   cause    // the stored description of err itself
 	inner *Error   // the first failed step in the tree of err, or nil
-	by    []string // the names of all of them
+	by    []string // the names of all failed steps in that tree
 
-	outdated outdatedInterrupt // empty unless the error wraps one
+	outdated outdatedInterrupt // the interrupt's id if err wraps an [ErrInterruptOutdated], and otherwise empty
 }
 
-// failureOf reads an error. The methods of an error are user code, too. A nil pointer in an error is a common mistake.
+// failureOf reads an error. The methods of an error are user code, and can panic, for example if the error is a nil pointer.
+// So they run in [isolated], which returns a panic as an error.
 func failureOf(err error) (f failure) {
-	broken := isolated(func() error {
+	panicErr := isolated(func() error {
 		tree := treeOf(err)
 		f = failure{err: err, text: validText(fmt.Sprintf("%.*s", maxErrorChars, err.Error())), stack: stackOf(tree), own: causeOf(tree)}
 		for _, e := range tree {
@@ -57,14 +61,14 @@ func failureOf(err error) (f failure) {
 		return nil
 	})
 	// A method of err has panicked. Describe that panic instead.
-	if p, ok := broken.(*panicked); ok {
+	if p, ok := panicErr.(*panicked); ok {
 		return failureOf(&panicked{text: fmt.Sprintf("%s, in a method of the error %T", p.text, err), stack: p.stack})
 	}
 	return f
 }
 
 // refusal returns the message of runlog if one of its own limits or rejections has caused the failure, also inside a step
-// or a child. Readers may see such a text. Otherwise it returns "".
+// or a child. Otherwise it returns "". Unlike the text of a program's error, this message may be shown to the run's readers.
 func (f failure) refusal() string {
 	if f.inner != nil {
 		return gjson.Get(f.inner.stored, "refusal").Str
@@ -72,7 +76,7 @@ func (f failure) refusal() string {
 	return f.own.Refusal
 }
 
-// ofStep returns r with the failure of its step.
+// ofStep returns the step record r with the fields that describe this failure.
 func (f failure) ofStep(r record) record {
 	r.Error, r.Stack, r.Cause, r.By = &f.text, f.stack, f.own.encode(), f.by
 	if f.inner != nil {
@@ -82,7 +86,7 @@ func (f failure) ofStep(r record) record {
 	return r
 }
 
-// agentFailure is the stored form of the error with which an agent has ended. Only the writers of its run get it.
+// agentFailure is the stored form of the error with which an agent has ended. Only clients that may write to the run get it.
 type agentFailure struct {
 	cause
 	Stack string          `json:"stack,omitempty"`

@@ -16,15 +16,16 @@ import (
 
 // PromptOptions changes the result of [Prompt]. The zero value has the defaults.
 type PromptOptions struct {
-	// Model is the model that you will ask. If the durable fetch of JavaScript or Python has stored earlier replies of this
-	// model, it gets them as it has sent them. The credential then needs the verb write on the thread.
+	// Model is the model that you will ask. The durable fetch of the JavaScript and Python packages stores a model's replies in
+	// their original form. If earlier replies of this model are stored so, the prompt has them in that form. The credential then
+	// needs the verb write on the thread.
 	Model string
 	// MaxChars keeps only the newest messages that fit into so many characters, at least 1,000. 0 means 10,000,000.
 	// A binary file counts as an estimate. The user's newest message keeps its files even above the limit.
 	MaxChars int
 	// WithoutThinking leaves out Anthropic's thinking, whose signature covers all that came before it. Set it if you change
-	// earlier messages, the system prompt or the tools. A prompt that MaxChars has shortened has no thinking, except
-	// with Model in a run that has begun below level 14.
+	// earlier messages, the system prompt or the tools. A prompt that MaxChars has shortened has no thinking anyway. The
+	// exception is a prompt with Model, in a run that began while the cluster's compatibility level was below 14.
 	WithoutThinking bool
 }
 
@@ -41,19 +42,22 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 	x, run := s.execution, s.execution.handle.Run()
 	// The prompt includes the tool results that this run has stored so far. A later host would find more of them. So a step
 	// stores the run's present tail, and each host reads the prompt at that offset.
-	end, err := Do(ctx, "history:results", func(context.Context, *Step) (position, error) { return readPosition(x) })
+	resultsEnd, err := Do(ctx, "history:results", func(context.Context, *Step) (position, error) { return readPosition(x) })
 	if err != nil {
 		return client.Prompt{}, err
 	}
-	if x.openSteps.enter(s, "") == nil { // the run does not leave its host during the read
+	// Count the read as an open step without a name, so that the run does not leave its host during the read.
+	if x.openSteps.enter(s, "") == nil {
 		defer x.openSteps.exit(s, "")
 	}
+	// Head is the run with the user's message. For a retry, that is the first of the failed runs.
 	q := client.PromptQuery{
 		Head: firstRun(run), Format: format, Model: o.Model, MaxChars: o.MaxChars,
-		ResultsHead: end.RunID, ResultsAt: end.At, Read: client.Read{Linearizable: true},
+		ResultsHead: resultsEnd.RunID, ResultsAt: resultsEnd.At, Read: client.Read{Linearizable: true},
 	}
 	if x.summarized != nil {
-		// The conversation has summaries, so read it where the summarized conversation ends.
+		// The agent uses [Summarize], which has prepared the conversation before the agent started. Read the prompt at that
+		// point.
 		q.Head, q.SummarizedAt = x.summarized.RunID, x.summarized.Offset
 	}
 	p, err := readPrompt(x, q)
@@ -67,12 +71,14 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 	return p, err
 }
 
-// position is an offset in a run. A retry finds the position of the failed run in its records.
+// position is an offset in a run. It names the run, too, because a retry inherits the step records of the failed run, and the
+// offset in such a record belongs to that failed run.
 type position struct {
 	RunID event.RunID  `json:"runId"`
 	At    event.Offset `json:"at"`
 }
 
+// readPosition returns the run's present tail.
 func readPosition(x *execution) (p position, err error) {
 	err = x.writer.retry(func(ctx context.Context) error {
 		run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
@@ -82,8 +88,8 @@ func readPosition(x *execution) (p position, err error) {
 	return p, err
 }
 
-// readPrompt retries while the cluster cannot be reached. But it returns [client.ErrUpgradePending] at once, which the
-// writer would retry, too.
+// readPrompt retries while the cluster cannot be reached. The writer would also retry [client.ErrUpgradePending], which must be
+// returned at once. So that error goes past the writer, in the variable tooOld.
 func readPrompt(x *execution, q client.PromptQuery) (p client.Prompt, tooOld error) {
 	err := x.writer.retry(func(ctx context.Context) (err error) {
 		if p, err = x.handle.Client().Prompt(ctx, x.handle.Run().ThreadID, q); errors.Is(err, client.ErrUpgradePending) {

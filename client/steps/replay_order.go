@@ -10,6 +10,8 @@ import (
 
 // A new host must repeat all step calls of the earlier hosts before it starts new work. This file waits for these calls,
 // and reports a divergence if one does not come. It also has [Changed], with which new code keeps old runs on their old path.
+//
+// Each scope waits for its own calls. A scope is the agent's function, or one attempt of a step that has steps inside it.
 
 // ErrDiverged matches the error of a run whose agent does not call a step that an earlier host has called. The text of the
 // error names the step. [Host.Serve] gives such a run back, so that a host with other code can continue it. If there is none,
@@ -28,7 +30,7 @@ func (divergence) Is(target error) bool { return target == ErrDiverged }
 const (
 	// grace is how much longer than the earlier hosts the agent may need for a call that they have made.
 	grace = 10 * time.Second
-	// testGrace replaces it in a check and in a crash test.
+	// testGrace replaces it in [Check] and in a crash test.
 	testGrace = 2 * time.Second
 
 	// [Changed] waits callRounds times callRound for each recorded call of other goroutines. It counts rounds instead of
@@ -41,9 +43,9 @@ const (
 // tests, the time of the earlier hosts is capped, because it can include a jump of the test clock.
 func (x *execution) maxWaitFor(c expectedCall) time.Duration {
 	switch {
-	case x.isCheck || x.probe != nil:
+	case x.isCheck || x.probe != nil: // only a crash test has a probe
 		return testGrace + min(c.after, grace)
-	case x.clock.skipped != nil:
+	case x.clock.skipped != nil: // the node has a test clock
 		return grace + min(c.after, grace)
 	}
 	return grace + c.after
@@ -112,9 +114,9 @@ func (o *replayOrder) await(ctx context.Context) {
 	}
 }
 
-// completes reports whether other goroutines make all missing calls while the caller waits. If so, the earlier hosts have
-// called no step that comes after the caller's position in the code. Nothing tells whether such goroutines exist, so
-// completes waits only briefly for each call.
+// completes waits briefly, and reports whether other goroutines make all missing calls meanwhile. [Changed] needs this: if
+// calls are still missing afterwards, they must come later in the caller's own code, so an earlier host has been past this
+// point. Nothing tells whether such goroutines exist, so the wait for each call is short.
 func (o *replayOrder) completes() bool {
 	for rounds := 0; ; {
 		_, made := o.next()
@@ -130,8 +132,8 @@ func (o *replayOrder) completes() bool {
 	}
 }
 
-// catchUp waits until the scope has made all calls of the earlier hosts. If one does not come, it stops the work. An
-// error is that of [scope.stopped].
+// catchUp waits until the scope has made all calls of the earlier hosts. If one does not come in time, it stops this host's
+// work on the run with a [divergence]. It returns the error of [scope.stopped], which is nil if the scope may go on.
 func (s *scope) catchUp() error { return s.catchUpUnless(nil) }
 
 // catchUpUnless is like catchUp, but also returns when ended is closed.
@@ -159,7 +161,7 @@ func (s *scope) catchUpUnless(ended <-chan struct{}) error {
 //		_, err = steps.Do(ctx, "check", checkFraud)
 //	}
 //
-// The name counts in the agent, or in the step whose context is ctx. The first call decides, and later calls get the
+// The name is local to the agent, or to the step whose context is ctx. The first call decides, and later calls get the
 // same result. Before it returns false, it waits 100 ms, because the recorded steps can be those of other goroutines.
 func Changed(ctx context.Context, name string) (bool, error) {
 	if name == "" {
@@ -169,15 +171,16 @@ func Changed(ctx context.Context, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	t := stepCall{outer: s, local: changePrefix + escape(name) + "#1", mayRepeat: true}
-	return s.decide(t.local, func() (bool, error) {
+	// The change is stored as a step. Step names end with the number of their use, and a change is used only once: "#1".
+	marker := stepCall{outer: s, local: changePrefix + escape(name) + "#1", mayRepeat: true}
+	return s.decide(marker.local, func() (bool, error) {
 		// No host has stored this change, but a stored step is still missing. So an earlier host has passed this point
 		// with the old code.
-		if !s.history(t.local).called() && !s.order.completes() {
+		if !s.history(marker.local).called() && !s.order.completes() {
 			return false, nil
 		}
 		// Store the change as a step, so that later hosts take the new path, too.
-		return perform(ctx, t, func(context.Context, *Step) (bool, error) { return true, nil })
+		return perform(ctx, marker, func(context.Context, *Step) (bool, error) { return true, nil })
 	})
 }
 

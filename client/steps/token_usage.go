@@ -32,7 +32,7 @@ type Usage struct {
 // Usage adds the tokens of a model call to this attempt. They count for the run also if the attempt or the run fails.
 func (s *Step) Usage(u Usage) {
 	if min(u.InputTokens, u.OutputTokens, u.CachedInputTokens, u.ReasoningTokens, u.CacheWriteInputTokens, u.TotalTokens) < 0 {
-		s.add(errors.New("a number of tokens must not be negative"))
+		s.add(errors.New("a number of tokens must not be negative")) // the step fails when its function returns
 		return
 	}
 	s.tokens.addList(encode([]Usage{u}).Raw)
@@ -56,7 +56,8 @@ func UsageSoFar(ctx context.Context, name string) (Usage, error) {
 			family, err = x.handle.Client().Usage(ctx, x.handle.Run().RunID, client.Read{Linearizable: true})
 			return err
 		})
-		own, children := family.Own, family.EndedChildren // an attempt stores its tokens before its step returns
+		// An attempt stores its tokens before its step returns, so the node's count includes all finished steps.
+		own, children := family.Own, family.EndedChildren
 		input, output := int(own.InputTokens+children.InputTokens), int(own.OutputTokens+children.OutputTokens)
 		cached := int(own.CachedInputTokens + children.CachedInputTokens)
 		return Usage{InputTokens: input, OutputTokens: output, CachedInputTokens: cached, TotalTokens: input + output}, err
@@ -69,7 +70,8 @@ type tokens struct {
 	sums []fields
 }
 
-// addList adds the usage of a record. It ignores other forms, which older packages have stored under this name.
+// addList adds the JSON list in the field Usage of a record. Older packages have stored other values than lists in that field,
+// and addList ignores those.
 func (t *tokens) addList(list json.RawMessage) {
 	var calls []fields
 	if list != nil && json.Unmarshal(list, &calls) == nil {
@@ -114,8 +116,8 @@ func (t *tokens) list() json.RawMessage {
 	return encode(t.sums).Raw
 }
 
-// total returns the usage for the run's terminal event, or nil. It includes the tokens in notes, which is where the step
-// records of older packages have them.
+// total returns the usage for the run's terminal event, or nil. A note is something that a step adds to that event. Older
+// packages have stored a step's tokens in its notes, so total adds these, too.
 func (t *tokens) total(notes []note) json.RawMessage {
 	var all tokens
 	all.addList(t.list())

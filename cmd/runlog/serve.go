@@ -94,7 +94,7 @@ type serveCmd struct {
 	DebugAddr   string `help:"Serve pprof on this loopback address." type:"word" placeholder:"HOST:PORT"`
 }
 
-// exitWithin limits how long a failed node takes to end, even if something hangs, for example the file of the log.
+// exitWithin limits how long a failed node takes to end, even if something hangs, for example a write to a log file.
 const exitWithin = 3 * time.Second
 
 // Run serves until ctx is done or the node cannot continue.
@@ -106,7 +106,9 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	// tuneRuntime runs now. Only the function that it returns is deferred.
 	defer c.tuneRuntime(ctx)()
+	// Log lines go through a queue, so that a blocked standard error does not stop the node.
 	queue := queueLog(t, c.logger)
 	cfg.Logger, cfg.DroppedLogLines = c.logger(queue), queue.Dropped
 	log := cfg.Logger.With("node", c.ID)
@@ -306,9 +308,9 @@ func (c *serveCmd) logger(to io.Writer) *slog.Logger {
 // caller must call stop.
 func (c *serveCmd) tuneRuntime(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var follow sync.WaitGroup
+	var pacer sync.WaitGroup
 	if !isSet("GOGC") {
-		follow.Go(func() { memory.Pace(ctx) })
+		pacer.Go(func() { memory.Pace(ctx) }) // keeps adapting GOGC to the load
 	}
 	switch {
 	case isSet("GOMEMLIMIT"): // the runtime has read it by itself
@@ -317,7 +319,7 @@ func (c *serveCmd) tuneRuntime(ctx context.Context) (stop func()) {
 	default:
 		memory.StayInContainer()
 	}
-	return func() { cancel(); follow.Wait() }
+	return func() { cancel(); pacer.Wait() }
 }
 
 func isSet(name string) bool {

@@ -11,6 +11,9 @@ import (
 // be in two deltas. The normal form encodes each unit separately, as UTF-8 encodes a code point of that number (CESU-8,
 // Unicode Technical Report 26, but single halves are allowed). So the normal forms of two strings, joined, are the
 // normal form of the joined string. JSON escapes make no difference.
+//
+// The "body" of a JSON string is what stands between its quotes, with its escapes. The BMP is the characters up to U+FFFF, which
+// have one unit. All others have two, a surrogate pair.
 
 // units returns the normal form of the text in the body of a JSON string, which must be valid. The result can alias
 // body.
@@ -21,13 +24,13 @@ func units(body []byte) []byte {
 	out := make([]byte, 0, len(body)+len(body)/2)
 	for len(body) > 0 {
 		var u [2]uint16
-		n, two := unitsAt(body, &u)
+		n, isPair := unitsAt(body, &u)
 		// An ASCII character, or one byte of a UTF-8 character within the BMP, is already in normal form.
 		if n == 1 && body[0] < 0xf0 && body[0] != '\\' {
 			out = append(out, body[0])
 		} else {
 			out = appendUnit(out, u[0])
-			if two {
+			if isPair {
 				out = appendUnit(out, u[1])
 			}
 		}
@@ -50,9 +53,12 @@ func rewritten(body []byte) bool {
 	return false
 }
 
-// unitsAt reads the first part of the body of a JSON string: one escape, one character outside the BMP (two units), or
-// one byte that the normal form does not change (n is 1 and u is not set).
-func unitsAt(body []byte, u *[2]uint16) (n int, two bool) {
+// unitsAt reads the first part of the body of a JSON string, and returns its length n in bytes. The part is one of these:
+//
+//   - an escape. Its unit goes into u[0].
+//   - a character outside the BMP. Its two units go into u, and isPair is true.
+//   - one byte that the normal form does not change. Then n is 1, and u is not set.
+func unitsAt(body []byte, u *[2]uint16) (n int, isPair bool) {
 	switch c := body[0]; {
 	case c == '\\' && len(body) >= 2:
 		if body[1] != 'u' || len(body) < 6 {
@@ -89,6 +95,7 @@ func hexDigit(c byte) byte {
 
 // appendUnit encodes one UTF-16 unit in one to three bytes, as UTF-8 encodes a code point of that number.
 func appendUnit(out []byte, u uint16) []byte {
+	// 0x80|b&0xbf is a continuation byte: the bits 10, and then the low six bits of b.
 	switch {
 	case u < 0x80:
 		return append(out, byte(u))
@@ -113,14 +120,14 @@ func unitSize(u uint16) int {
 func afterUnits(body []byte, n int) []byte {
 	for n > 0 && len(body) > 0 {
 		var u [2]uint16
-		size, two := unitsAt(body, &u)
+		size, isPair := unitsAt(body, &u)
 		switch {
 		case size == 1:
 			n--
 		// The cut is between the two halves of a surrogate pair. The second half alone can only be written as an escape.
-		case two && n == unitSize(u[0]):
+		case isPair && n == unitSize(u[0]):
 			return append(appendEscape(nil, u[1]), body[size:]...)
-		case two:
+		case isPair:
 			n -= unitSize(u[0]) + unitSize(u[1])
 		default:
 			n -= unitSize(u[0])

@@ -14,9 +14,10 @@ import (
 // MANIFEST is the file in which Badger lists its tables. Badger treats a truncated one as complete, and deletes the tables that
 // it does not list. So a running node records the size of the MANIFEST in a separate file, for the next start to compare.
 
-// removeEmptyLogs removes logs with 0 bytes. Badger first creates a new log and then sets its size. It also truncates
-// an old log before it removes it. If the process is killed in between, an empty file remains, and Badger does not open
-// the directory. If the file is empty because of damage, this is still detected: a flush is missing.
+// removeEmptyLogs removes Badger's memtable logs and value logs with 0 bytes. Badger first creates a new log and then sets its
+// size. It also truncates an old log before it removes it. If the process is killed in between, an empty file remains, and Badger
+// does not open the directory. If a file is empty because of damage, this is still detected: the state numbers its flushes, and
+// the start finds that one is missing.
 func removeEmptyLogs(dir string) error {
 	for _, pattern := range []string{"*.mem", "*.vlog"} {
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -92,15 +93,15 @@ func checkManifest(dir string) error {
 type manifestWatch struct {
 	dir    string
 	last   manifestRecord
-	steady int // for how many ticks last has not changed
+	steady int // for how many calls of NoteManifest last has not changed
 }
 
-// NoteManifest records the size of the MANIFEST. The goroutine that writes calls it at every tick. It fails with
+// NoteManifest records the size of the MANIFEST. The goroutine that flushes calls it at each tick of its timer. It fails with
 // [ErrDamaged] if the MANIFEST is missing. If the record cannot be written, because the disk is full or too many files
 // are open, this is not damage: the old record stays, or there is none.
 func (db *DB) NoteManifest() error {
 	w := &db.manifest
-	if w.dir == "" {
+	if w.dir == "" { // the database is only in memory
 		return nil
 	}
 	now, err := statManifest(w.dir)

@@ -15,8 +15,8 @@ import (
 // memtables to disk in the same second, and a majority would be slow at the same time. So each node has its own size,
 // between these two.
 //
-// The size also determines Badger's limits for a transaction: 15 % of it in bytes, and 0.15/96 of it in keys. Values in
-// the value log count only a few bytes each.
+// The size also determines Badger's limits for a transaction: its bytes may be 15 % of the size, and it may have one key for
+// each 96 of these bytes. Values in the value log count only a few bytes each.
 const (
 	leastMemTable = 12 << 20
 	mostMemTable  = 16 << 20
@@ -32,7 +32,7 @@ const (
 // large is true if the old size cannot be told from a log, so that the log may not fit. Then the directory must first be
 // opened with largestMemTable.
 func memTableSize(dir string) (size int64, large bool, err error) {
-	if dir != "" {
+	if dir != "" { // otherwise the database is only in memory
 		paths, err := filepath.Glob(filepath.Join(dir, "*.mem"))
 		if err != nil {
 			return 0, false, err
@@ -42,8 +42,8 @@ func memTableSize(dir string) (size int64, large bool, err error) {
 			if err != nil {
 				return 0, false, err
 			}
-			made, known := memTableSizeOfLog(info.Size())
-			size, large = max(size, made), large || !known
+			oldSize, known := memTableSizeOfLog(info.Size())
+			size, large = max(size, oldSize), large || !known
 		}
 	}
 	if size == 0 || large {
@@ -55,11 +55,11 @@ func memTableSize(dir string) (size int64, large bool, err error) {
 // memTableSizeOfLog returns the size of the memtable to which a log of that many bytes belongs. Badger creates a log with
 // twice the size of its memtable. But when Badger opens a log again, it truncates the log to its content, and then the size
 // of the memtable is not known. For a log that is so small that it fits into every memtable, the result is (0, true).
-func memTableSizeOfLog(log int64) (size int64, known bool) {
-	if log <= leastMemTable/2 { // in memory, short keys need up to twice as much
+func memTableSizeOfLog(logBytes int64) (size int64, known bool) {
+	if logBytes <= leastMemTable/2 { // in memory, short keys need up to twice as much
 		return 0, true
 	}
-	size = log / 2
+	size = logBytes / 2
 	// The log was not truncated if its half is one of the sizes that memTableSize can choose.
-	return size, log%(2*memTableStep) == 0 && size >= leastMemTable && size <= mostMemTable
+	return size, logBytes%(2*memTableStep) == 0 && size >= leastMemTable && size <= mostMemTable
 }

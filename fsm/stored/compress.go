@@ -24,8 +24,8 @@ type packer struct {
 const decoders = 2
 
 func newPacker() (*packer, error) {
-	// Every node compresses every small event. On recorded runs, the default level saves 3 % of the space, and takes up to 1.5
-	// times as long.
+	// Every node compresses every small event, so this uses the fastest level. On recorded runs, zstd's default level would save
+	// only 3 % of the space, and take up to 1.5 times as long.
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
 		zstd.WithAllLitEntropyCompression(true)) // otherwise this level stores base64 as it is
 	if err != nil {
@@ -44,7 +44,8 @@ func (p *packer) decompress(b []byte) ([]byte, error) { return p.dec.DecodeAll(b
 
 // decompressFrames is decompress for several frames with size bytes of content together.
 func (p *packer) decompressFrames(b []byte, size uint64) ([]byte, error) {
-	const spare = 16 + frameOverhead // zstd is faster with this room after its output
+	// zstd is faster with this room after its output.
+	const spare = 16 + frameOverhead
 	return p.dec.DecodeAll(b, make([]byte, 0, min(size, MaxDecompressed)+spare))
 }
 

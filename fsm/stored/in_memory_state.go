@@ -13,18 +13,19 @@ import (
 
 // Resident is the part of the state that is always completely in memory. This file loads it when the store is opened.
 type Resident struct {
-	Meta     Meta
-	Names    NameIndex
+	Meta     Meta      // the last applied entry, the clocks, and counts of the stored keys
+	Names    NameIndex // proves that a run id or a thread is not stored
 	OpenRuns OpenRuns
 	Locks    map[event.LockName]*Lock
 
-	StreamNames NameSet
+	// A plain stream is a log of the Durable Streams protocol that is no run. A fork is a stream that continues another log.
+	StreamNames NameSet             // of all plain streams
 	Sources     map[StreamID]uint64 // how many forks read each log
-	Expiries    Expiries
+	Expiries    Expiries            // the plain streams that expire
 	Subs        Subscriptions
 	Schedules   Schedules
-	Roster      *event.Roster
-	Agents      *event.Agents
+	Roster      *event.Roster // the cluster's members and its level
+	Agents      *event.Agents // the settings of agents, such as pauses
 	Archive     *Archive
 	AccessKeys  map[event.KeyID]*event.Key
 }
@@ -35,6 +36,7 @@ func (s *Store) LoadResident() (Resident, error) {
 	if err != nil {
 		return res, err
 	}
+	// The store keeps the pages of the name index, which can be in a temporary file.
 	empty := newNameIndex(s.Dir(), defaultNameLimits)
 	s.names = empty.pages
 	err = s.View(func(txn *badger.Txn) (err error) { res.Names, err = empty.loaded(txn, &res.Meta); return err })
@@ -46,6 +48,7 @@ func (s *Store) loadWithoutNames() (Resident, error) {
 	res := Resident{OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
 		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Agents: new(event.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
 	err := s.View(func(txn *badger.Txn) error {
+		// This also checks that no recent flush is missing.
 		if err := s.loadFlushes(txn); err != nil {
 			return err
 		}
@@ -103,8 +106,8 @@ func requireEmpty(txn *badger.Txn) error {
 	return nil
 }
 
-// loadOpenRuns reads the runs under [KeyOpenRun]. That list also has the ended children with a pending interrupt ("askers"),
-// because a cancel or a timeout must still reach them.
+// loadOpenRuns reads the runs under [KeyOpenRun]. That list also has the ended children with a pending interrupt, because a
+// cancel or a timeout must still reach them. The code calls such a child an "asker".
 func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = []byte{KeyOpenRun}, false
@@ -128,7 +131,8 @@ func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 			res.OpenRuns.ChangeAsker(r)
 		}
 	}
-	// A thread's last activity can also be the end of another of its runs, which only the thread's head records.
+	// t.At.Time is the thread's last activity, so far only by its open runs. The end of another of its runs can be later, and
+	// only the thread's head records that.
 	for _, t := range res.OpenRuns.ByThread {
 		head, err := GetThread(txn, t.At.Thread)
 		if err != nil {
@@ -163,6 +167,7 @@ func (res *Resident) loadStreams(txn *badger.Txn) error {
 	if err != nil {
 		return err
 	}
+	// Compare the number and the checksum of the loaded names with those that the last flush has stored.
 	if p := res.StreamNames.Proof(); p != res.Meta.Streams {
 		return fmt.Errorf("%w: %d stream names are stored, there must be %d", ErrDamaged, p.count, res.Meta.Streams.count)
 	}
@@ -202,6 +207,7 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 			copy(k.Token[:], d.Take(32))
 			res.Subs.Keys = k
 			return d.done("signing keys")
+		// The value Forgotten marks a deleted subscription.
 		case string(value) == string(Forgotten):
 			return nil
 		}
@@ -222,7 +228,7 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 		if s == nil || string(value) == string(Forgotten) {
 			return nil
 		}
-		name := event.StreamName(key[17:])
+		name := event.StreamName(key[17:]) // after the key's kind (1 byte) and the stream id (16 bytes)
 		l, err := decodeLink(value)
 		if err == nil {
 			l.Tail, err = res.linkedTail(txn, s, name)
@@ -252,7 +258,8 @@ func (res *Resident) linkedTail(txn *badger.Txn, sub *Subscription, name event.S
 	if err != nil || s.Gone {
 		return 0, err
 	}
-	// This key exists if the stream had already expired when the subscription named it.
+	// A stream that had already expired when the subscription named it does not exist for the subscription. A "late link" key
+	// records this case.
 	if s.Expires() {
 		if _, late, err := badgerdb.LookUp(txn, LateLinkKey(sub.SID, n.SID)); late || err != nil {
 			return 0, err

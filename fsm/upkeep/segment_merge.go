@@ -12,7 +12,9 @@ import (
 
 // A segment is a value in Badger with consecutive records of a run. Each flush writes new segments, so a run that streams for a
 // long time has many small ones. After the run has ended, this file rewrites them as a few large, compressed ones. A flush marks
-// such a run with a key of the kind stored.KeyUnmerged, which is removed when the run is done.
+// such a run with a key of the kind stored.KeyUnmerged. This mark is removed when the run needs no more merging.
+//
+// The work is divided into steps. A step is one call of [Chores.MergeEnded], and one transaction.
 
 const (
 	// smallSegment is the mean stored size of a run's segments up to which they are merged. Larger segments are in the value
@@ -24,6 +26,7 @@ const (
 
 // MergeEnded rewrites the small segments of some ended runs as large ones, in one transaction. A long run takes several
 // steps. Readers use the new segments of a run when all are written. The old ones are removed then, or in later steps.
+// MergeEnded reports whether it has found work.
 func (c *Chores) MergeEnded() (bool, error) {
 	first, ok, err := c.unmerged.next(c.Store.DB)
 	if !ok || err != nil {
@@ -51,14 +54,15 @@ func (c *Chores) MergeEnded() (bool, error) {
 	return true, err
 }
 
-// mergeFrom adds runs to a step, beginning with s, until the step is full or has used the time that maintenance gets under load.
-// That time counts from here, not from the beginning of the tick. Otherwise, after slow searches of other tasks, each synced
-// transaction would merge only one run.
+// mergeFrom adds runs to a step, beginning with s, until the step is full or its time is over. That time is the share of a
+// maintenance interval (c.Every) that maintenance gets under load. It counts from this call, not from the start of the interval.
+// Otherwise other slow tasks could use it up, and each transaction, with its sync, would merge only one run.
 func (c *Chores) mergeFrom(s stored.StreamID, step *mergeStep) error {
 	for began := time.Now(); ; {
 		if done, err := step.add(s); !done || err != nil {
 			return err
 		}
+		// The run is finished. Remove its mark with this step, and let the search for marks go on after it.
 		step.old.keys = append(step.old.keys, stored.LogKey(stored.KeyUnmerged, s))
 		c.unmerged.done()
 		if step.old.full() || step.old.bytes >= mergedAtOnce || time.Since(began) >= c.Every/loadedShare {
@@ -78,10 +82,10 @@ func (c *Chores) mergeFrom(s stored.StreamID, step *mergeStep) error {
 type mergeStep struct {
 	view     *badger.Txn // the store before the step
 	segments *badgerdb.Prefixes
-	progress *stored.Merging
+	progress *stored.Merging // how far earlier steps have come in a long run
 	writer   stored.Writer
-	old      removalBatch
-	merged   int // runs
+	old      removalBatch // the keys that the step deletes: old segments, and marks
+	merged   int          // the number of runs whose merge the step has completed
 }
 
 // add writes at most one segment of a run. It reports whether the run needs no further step.

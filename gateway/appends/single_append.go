@@ -22,26 +22,26 @@ func (api *API) postEvents(c *gin.Context) error {
 	if err := batchHeaders(c, &cmd.Batch); err != nil {
 		return err
 	}
-	b, err := request.ReadEvents(c)
+	buf, err := request.ReadEvents(c)
 	if err != nil {
 		return err
 	}
-	if err := api.parseEvents(&cmd.Batch, b.In); err != nil {
-		b.Free()
+	if err := api.parseEvents(&cmd.Batch, buf.In); err != nil {
+		buf.Free()
 		return err
 	}
 	res, err := api.Log.Propose(c.Request.Context(), cmd)
 	if err != nil {
-		return err // b may still be read, so it is not freed
+		return err // the proposal can still refer to the events in buf, so buf is not freed
 	}
-	defer b.Free()
-	replica.SetToken(c, res.Index)
+	defer buf.Free()
+	replica.SetToken(c, res.Index) // with this header, the client can read its own write on any node
 	if res.Refusal != nil {
-		return createhint.HowToCreate(res.Refusal, createhint.CreateRun)
+		return createhint.HowToCreate(res.Refusal, createhint.CreateRun) // adds advice if the run does not exist
 	}
-	b.Out = appendResultFields(append(b.Out, '{'), &res.Appended, api.Leases.RenewedBy(&cmd.Batch, &res.Appended))
-	b.Out = append(b.Out, '}')
-	return response.JSON(c, http.StatusOK, b.Out)
+	buf.Out = appendResultFields(append(buf.Out, '{'), &res.Appended, api.Leases.RenewedBy(&cmd.Batch, &res.Appended))
+	buf.Out = append(buf.Out, '}')
+	return response.JSON(c, http.StatusOK, buf.Out)
 }
 
 // batchHeaders reads the fields of a batch that come from the path and the headers.
@@ -76,7 +76,7 @@ func appendResultFields(dst []byte, a *event.Appended, expiresInMs int64) []byte
 	} else {
 		dst = append(dst, `,"duplicate":false`...)
 	}
-	if a.Forgotten {
+	if a.Forgotten { // the duplicate is so old that its offsets are no longer known
 		dst = append(dst, `,"forgotten":true`...)
 	}
 	if a.CancelRequested {

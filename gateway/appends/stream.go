@@ -20,16 +20,19 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// This file serves append streams. The body of such a request is NDJSON, and each line is one append. A line that does not fit
+// into the reader's small buffer is "long": it has its own buffer, which counts against the node's memory budget.
+
 // Limits of streams.
 const (
 	// maxOpen is how many streams can be open at the same time on a node.
 	maxOpen = 1000
-	// A stream with this many lines, or bytes of lines, without a response is not read further.
+	// A stream is not read further while this many lines, or bytes of lines, still wait for their responses.
 	maxWaitingLines = 1000
 	maxWaitingBytes = 256 << 10
-	// With that limit, only one long line would be on its way. So a stream reads readAheadFactor times as many bytes of long
-	// lines, while all streams together have less than readAheadBytes of them. That is well below the limits at which the node
-	// rejects bodies and proposals.
+	// One long line can fill maxWaitingBytes, so that the next one would not be read before its response. To read ahead, a long
+	// line counts with only 1/readAheadFactor of its size, as long as all streams together have less than readAheadBytes of such
+	// lines. That is well below the limits at which the node rejects bodies and proposals.
 	readAheadFactor = 16
 	readAheadBytes  = 16 << 20
 	// maxUnreadBytes is how many bytes of responses can wait for the client. Then the stream is not read further.
@@ -99,6 +102,7 @@ func (api *API) postStream(c *gin.Context) error {
 	if api.Live.Drain.Begun() {
 		return response.ErrUnavailable
 	}
+	// The stream counts against maxOpen until the handler returns.
 	if err := api.open.Take(c.Request.Context()); err != nil {
 		return err
 	}
@@ -144,6 +148,7 @@ func (s *stream) begin() error {
 	if err := flow.IgnoreUnsupported(rc.EnableFullDuplex()); err != nil {
 		return err
 	}
+	// A client that has sent "Expect: 100-continue" waits for this status before it sends its body.
 	if s.c.Request.Header["Expect"] != nil && !s.whole {
 		flow.Unwrap(s.c.Writer).WriteHeader(http.StatusContinue)
 	}
@@ -277,7 +282,8 @@ func (s *stream) submit(texts []rawLine, number int) {
 			continue
 		}
 		l.needsReview = s.api.NeedsReview != nil && s.api.NeedsReview(s.ctx, &l.Append)
-		// Only a long line has free. If the budget for reading ahead is used up, the line counts with its full size.
+		// Only a long line has l.free, which releases its buffer. If the budget for reading ahead is used up, l.freeAhead stays
+		// nil, and the line counts with its full size.
 		if l.free != nil && l.size <= event.MaxBatchBytes {
 			l.freeAhead, _ = s.api.readAhead.Take(l.size)
 		}
@@ -301,13 +307,13 @@ func (s *stream) arrange(lines []*line) (groups []*group) {
 		if g == nil || len(g.lines) >= maxGroupLines || g.bytes+l.size > maxGroupBytes {
 			g = &group{}
 		}
-		t := s.queues[l.Run]
-		if t == nil {
-			t = &runQueue{group: g}
-			s.queues[l.Run] = t
+		queue := s.queues[l.Run]
+		if queue == nil {
+			queue = &runQueue{group: g}
+			s.queues[l.Run] = queue
 		}
-		if t.group != g {
-			t.waiting = append(t.waiting, l)
+		if queue.group != g {
+			queue.waiting = append(queue.waiting, l)
 			continue
 		}
 		if len(g.lines) == 0 {
@@ -315,7 +321,7 @@ func (s *stream) arrange(lines []*line) (groups []*group) {
 		}
 		g.lines = append(g.lines, l)
 		g.bytes += l.size
-		t.left++
+		queue.left++
 	}
 	return groups
 }
@@ -334,7 +340,7 @@ func (s *stream) respond(lines []*line, results []raftlog.Answer) {
 	for i := range results {
 		a, l := &results[i], lines[results[i].At]
 		if a.Err == nil {
-			s.api.Log.State.Wrote(&l.Append, a.Result.Index)
+			s.api.Log.State.Wrote(&l.Append, a.Result.Index) // later reads through this node wait for this write
 			if a.Result.Refusal != nil {
 				a.Err = a.Result.Refusal
 			}
@@ -363,10 +369,10 @@ func (s *stream) finish(l *line, next []*line) []*line {
 	if l.free != nil {
 		l.free()
 	}
-	t := s.queues[l.Run]
-	if t.left--; t.left == 0 {
+	queue := s.queues[l.Run]
+	if queue.left--; queue.left == 0 {
 		delete(s.queues, l.Run)
-		next = append(next, t.waiting...)
+		next = append(next, queue.waiting...)
 	}
 	return next
 }
@@ -432,6 +438,7 @@ func (s *stream) flush() {
 // were not carried out.
 func (s *stream) dismiss() {
 	p, within := response.NewProblem(response.CodeUnavailable, "this node is shutting down; lines without a response were not carried out, so send them to another node", nil), closeGrace
+	// If it is the request's credential that has ended, report that instead, and give the client less time.
 	if ended := access.Ended(s.ctx); ended != nil {
 		p, within = response.ProblemOf(ended), closeGrace/4
 	}

@@ -54,7 +54,7 @@ type cursor struct{ last uint64 }
 // the reader's own cursor.
 const (
 	cursorInterval = 20 * time.Second
-	cursorJitter   = 3600
+	cursorJitter   = 3600 // seconds
 )
 
 var cursorEpoch = time.Date(2024, 10, 9, 0, 0, 0, 0, time.UTC)
@@ -62,6 +62,7 @@ var cursorEpoch = time.Date(2024, 10, 9, 0, 0, 0, 0, time.UTC)
 // newCursor continues after the cursor that the reader sent. It ignores a value that is not a cursor.
 func newCursor(sent string, now time.Time) cursor {
 	c := cursor{intervalOf(now)}
+	// The reader has the cursor of the present interval already, or a later one. Go beyond it by a random number of intervals.
 	if n, ok := request.ParseNumber(sent); ok && n >= c.last {
 		seconds := 1 + rand.Uint64N(cursorJitter)
 		c.last = n + max(1, seconds/uint64(cursorInterval/time.Second))

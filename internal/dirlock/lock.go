@@ -20,8 +20,8 @@ func Take(dir, owner string) (*Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	free, err := flock(f)
-	if err == nil && !free {
+	acquired, err := flock(f)
+	if err == nil && !acquired {
 		err = fmt.Errorf("%s is already running on %s", owner, dir)
 	}
 	if err != nil {
@@ -42,13 +42,13 @@ func TakeStopped(dir string) (*Lock, error) {
 // Release releases the lock. The lock file stays: removing it could remove the lock of another process.
 func (l *Lock) Release() error { return l.file.Close() }
 
-// Taken reports whether a process uses the data directory. It creates nothing.
+// Taken reports whether a process uses the data directory. To find out, it takes the lock for a moment. It creates nothing.
 func Taken(dir string) bool {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR, 0)
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	free, err := flock(f)
-	return err == nil && !free
+	acquired, err := flock(f)
+	return err == nil && !acquired
 }

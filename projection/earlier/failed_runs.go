@@ -18,18 +18,20 @@ type chainHistory struct {
 	records             []*retryRecord  // the records that the next run gets
 	calls, results      map[string]bool // the tool calls that were made, and those with a result, by their ids
 	hasSteps, usedTools bool
-	input               []byte // of the first run
-	bytes               int    // of all events
-	timeline            timeline
+	input               []byte   // of the first run
+	bytes               int      // of all events
+	timeline            timeline // the whole history, also what retries have undone
 
-	// These are of the last run.
-	note                    event.RetryNote // the options of its retry
-	thrown                  *exception      // by its agent
-	interruptedCall         string          // the last call with an interrupted result. After a timeout, that result counts only with a record
-	failure                 scopeFailure
-	cut                     Cut // if the note has From
-	plan                    undoPlan
-	times                   hostTimes
+	// These describe the run that was read last.
+	note   event.RetryNote // the options of the retry that follows it
+	thrown *exception      // what its agent has thrown, or nil
+	// After a timeout, interruptedCall is the last tool call whose result is marked as interrupted. That call counts as having a
+	// result only if a step record with its outcome follows.
+	interruptedCall         string
+	failure                 scopeFailure // the steps that have ended its agent
+	cut                     Cut          // set if its retry starts from a chosen step (note.From)
+	plan                    undoPlan     // marks the records to undo, and reports on them
+	times                   hostTimes    // when each of its hosts has entered each scope
 	openMessages, openCalls map[string]bool
 	allMessages             map[string]bool // all messages that its agent has written
 	chunked                 map[string]bool // messages that have no END. A finished step ends them
@@ -44,11 +46,12 @@ func readChainOfRetry(log Log, chain []*Run, retry *Run) (*chainHistory, error) 
 	return readChain(log, chain, note)
 }
 
-// readChain returns what the chain has left for its next retry. last has the options of that retry.
-func readChain(log Log, chain []*Run, last event.RetryNote) (_ *chainHistory, err error) {
+// readChain returns what the chain has left for its next retry. nextNote has the options of that retry.
+func readChain(log Log, chain []*Run, nextNote event.RetryNote) (_ *chainHistory, err error) {
 	history := &chainHistory{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}, timeline: newTimeline()}
 	for i, r := range chain {
-		history.note = last
+		// The retry of r is the following run of the chain. For the last run, it is the next retry.
+		history.note = nextNote
 		if i+1 < len(chain) {
 			history.note, err = readNote(log, chain[i+1])
 		}
@@ -75,27 +78,34 @@ func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
 		note = event.RetryNoteOf(e.Raw)
 		return false
 	})
-	note.Forced = retry.Forced
+	note.Forced = retry.Forced // the stored note lacks this option
 	return note, err
 }
 
 // undo removes the records of the steps that the retry of r runs again. stalled says that r was itself a retry, and has stored no step.
 func (history *chainHistory) undo(r *Run, stalled bool) {
+	// Arrange the records as a tree of steps, and find the steps whose failures have made the agent throw. Retries of older
+	// clusters lack ByCause, and do not look for these causes.
 	agent := agentScope(history.records, history.note)
 	var causes []*stepCall
 	if history.note.ByCause && history.thrown != nil {
 		causes = agent.causes(*history.thrown)
 		if len(causes) == 0 {
+			// The exception names no step, so guess one. If a forced retry follows a stalled one, a failure of any kind can be
+			// the cause.
 			causes = agent.hiddenCause(*history.thrown, stalled && history.note.Forced)
 		}
 	}
 	history.failure = scopeFailure{}
 	agent.describeFailure(&history.failure, causes)
 	history.plan = undoPlan{note: history.note, lackedHost: r.lackedHost()}
+	// Mark the records that are undone. never.position says that no failure outside the agent has cancelled it.
 	history.plan.undo(agent, causes, never.position)
-	if r.TimedOut { // the causes are then the steps that the timeout has cut off
+	// After a timeout, the causes are the steps that it has cut off: the open ones, except those that have lost a race (outrun).
+	if r.TimedOut {
 		history.failure.causes = slices.DeleteFunc(agent.openSteps(), func(name string) bool { return slices.Contains(history.plan.report.outrun, name) })
 	}
+	// A tool call whose outcome is undone no longer has a result.
 	for _, rec := range history.records {
 		if id, isTool := callOf(rec.name); isTool && rec.kind.isOutcome() {
 			history.results[id] = history.results[id] && !rec.undone
@@ -116,5 +126,5 @@ func (history *chainHistory) excerpt(log Log) (*excerpt, error) {
 	return &x, x.read(log)
 }
 
-// lackedHost reports whether the run has ended only because it had no host.
+// lackedHost reports whether the run has ended only because it had no host: it was lost, or its hosts died before any timeout.
 func (r *Run) lackedHost() bool { return r.Status == event.StatusLost || r.HostsDied && !r.TimedOut }

@@ -11,8 +11,9 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// Removed entries stay in the files of both stores. raft-wal deletes a segment only when it has no entry left, and bbolt
-// only marks pages as free. A renewal replaces all files of the log, in these steps:
+// An erasure must remove deleted content from the disk. But in both log stores, raft-wal and bbolt, removed entries stay in the
+// files: raft-wal deletes a segment only when it has no entry left, and bbolt only marks pages as free. So a "renewal" replaces
+// all files of the log, in these steps:
 //
 //  1. Call [Log.Renew].
 //  2. Store at least one entry.
@@ -23,8 +24,8 @@ import (
 // Renew was called. After an error, finish can be called again. Both can run while the log is used.
 func (c *Log) Renew() (finish func() error, err error) { return c.closableLog.renew() }
 
-// renew makes the next write seal its segment, which is a file of raft-wal that then takes no more entries. So all present
-// segments can be deleted. raft-wal does that itself when their entries are removed, and finish only checks it.
+// renew makes the next write seal its segment. A segment is a file of raft-wal, and a sealed one takes no more entries. So later
+// entries go into new files, and step 3 empties all present ones. raft-wal then deletes them itself, and finish only checks it.
 func (w *walLog) renew() (finish func() error, err error) {
 	files, err := os.ReadDir(w.dir)
 	if err != nil {

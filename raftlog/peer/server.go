@@ -47,7 +47,7 @@ func (s *Server) accept() {
 	for {
 		c, err := s.listener.Accept()
 		if err != nil {
-			return // the listener is closed. The network itself retries after other errors
+			return // the listener is closed. It handles all other errors itself
 		}
 		s.mu.Lock()
 		if s.closed {
@@ -97,8 +97,8 @@ const readGrace = 100 * time.Millisecond
 // drainTimeout limits how long a closing server waits until its last responses are sent.
 const drainTimeout = time.Second
 
-// Close accepts no more calls, and closes the connections after the open calls have their responses. If a connection ended
-// earlier, the other node would not know that its commands were not appended.
+// Close accepts no more calls, and closes the connections after the open calls have their responses. Without its response, the
+// other node could not tell whether its commands were appended to the log.
 func (s *Server) Close() {
 	s.listener.Close()
 	s.mu.Lock()

@@ -14,9 +14,9 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// Wrap makes the gateway of a configuration trace its writes and the reads of written events.
+// Wrap changes a gateway's configuration, so that the gateway traces its writes, and the reads of the events that these wrote.
 func (t *Tracer) Wrap(c *gateway.Config) {
-	// If ended runs are exported as traces (endExport is set), each new run must also store its parent span.
+	// If ended runs are exported as traces (endExport is set), each new run must also store its parent span: see trace_parent.go.
 	if t.endExport != nil {
 		c.Log, c.Reader = parentSettingLog{c.Log, c.Reader, t.sampler}, parentAddingReader{c.Reader, t.sampler}
 	}
@@ -61,10 +61,10 @@ func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result
 // trace.
 func (t *Tracer) wrote(ctx context.Context, run event.RunID, a event.Appended) {
 	carrier := propagation.MapCarrier{}
-	header.Inject(ctx, carrier)
+	header.Inject(ctx, carrier) // writes the span of ctx as a traceparent header
 	w := raftlog.Traced{Run: string(run), From: uint64(a.FirstOffset), To: uint64(a.Tail), Parent: carrier.Get("traceparent")}
-	t.learn(w)
-	t.share(w)
+	t.learn(w) // this node
+	t.share(w) // the other nodes
 }
 
 // tracedReader records which events were read.

@@ -80,8 +80,9 @@ func (rd *ArchiveReader) WaitingRuns(ctx context.Context, limit int) (runs []Arc
 	if a := rd.Archive(); !a.Used || a.WaitingRuns == 0 || limit <= 0 {
 		return nil, nil
 	}
-	// The waiting runs come from a local index, which is built on demand. While that index is not whole, each round lets the
-	// flusher build another part of it. The flush is done only once, before the first round.
+	// The waiting runs come from a local index, which is built on demand. The flush is done once, before the loop's first pass.
+	// Each pass then reads the runs if the index is whole. Otherwise it lets the goroutine that writes to Badger build another
+	// part.
 	for err, whole := rd.flush(ctx), false; !whole; {
 		var st *stored.Store
 		if err == nil {
@@ -98,7 +99,7 @@ func (rd *ArchiveReader) WaitingRuns(ctx context.Context, limit int) (runs []Arc
 		}
 		if !whole {
 			err = rd.state.Tasks.Await(ctx, st, func() error {
-				defer rd.state.RenewView()
+				defer rd.state.RenewView() // so that the next pass sees the new part
 				return st.IndexWaiting(indexedAtOnce)
 			})
 		}
@@ -109,8 +110,8 @@ func (rd *ArchiveReader) WaitingRuns(ctx context.Context, limit int) (runs []Arc
 // packsAtOnce is how many packs are read with one view.
 const packsAtOnce = 1000
 
-// EachPack calls f with all packs, also retired ones, by term and number. It stops at f's first error. f can take long,
-// and can change the state.
+// EachPack calls f with all packs, in the order of their ids. This includes retired packs, which have no runs any more. It stops
+// at f's first error. f runs while no view is open, so it can take long, and can change the state.
 func (rd *ArchiveReader) EachPack(ctx context.Context, f func(stored.Pack) error) error {
 	for after := (event.PackID{}); ; {
 		var packs []stored.Pack

@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Iterators over the runs that match a query, for searches and statistics.
+// Iterators over the runs that match a query, for searches and statistics. They use a [lister], which goes through the candidates
+// for a query in a snapshot of the state.
 
 // ListedRun is a run that a lister has found. It can be opened while the lister is open.
 type ListedRun struct {
@@ -35,7 +36,8 @@ func (r ListedRun) Read(s *state.State) (*state.RunRead, error) {
 // RunSequence is a sequence of runs. It ends after an error.
 type RunSequence = iter.Seq2[ListedRun, error]
 
-// ListRuns returns the runs after a cursor that match q. If among is not nil, it returns only runs with these ids.
+// ListRuns returns the runs after a cursor that match q. If among is not nil, it returns only runs whose ids are keys of among.
+// The map's values are not used.
 func ListRuns(ctx context.Context, s *state.State, q event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) RunSequence {
 	return func(yield func(ListedRun, error) bool) {
 		l, err := newLister(s, &q, after, among)
@@ -47,9 +49,10 @@ func ListRuns(ctx context.Context, s *state.State, q event.RunQuery, after store
 		var archive state.ArchiveAccess
 		if err = s.Locked(func() error { archive = s.ArchiveAccess(); return nil }); err == nil {
 			err = l.each(ctx, func(r *stored.Run) bool {
-				_, named := among[r.ID]
-				// A run that does not match is skipped, and the iteration continues.
-				return !matches(r, &q) || among != nil && !named || yield(ListedRun{r, l, archive}, nil)
+				_, isAmong := among[r.ID]
+				// The result true continues the iteration. So a run that does not match, or is not in among, is skipped without a
+				// yield.
+				return !matches(r, &q) || among != nil && !isAmong || yield(ListedRun{r, l, archive}, nil)
 			})
 		}
 		if err != nil {
@@ -80,6 +83,7 @@ func readBySID(s *state.State, sid stored.StreamID) (read *state.RunRead, err er
 		}
 		return nil
 	})
+	// The run was deleted, or was opened from memory, or there was an error. Otherwise its head is still missing.
 	if read == nil || read.Run != nil {
 		return read, err
 	}
@@ -101,7 +105,7 @@ func ListedBySID(s *state.State, sid stored.StreamID) (ListedRun, error) {
 	return ListedRun{Run: read.Run}, nil
 }
 
-// EachRun calls f with the runs that can match the query, in its order.
+// EachRun calls f with the candidates for the query, in its order. Some of them may not match, so f must check each run.
 func EachRun(ctx context.Context, s *state.State, q event.RunQuery, f func(*stored.Run) bool) error {
 	l, err := newLister(s, &q, stored.StreamID{}, nil)
 	if err != nil {

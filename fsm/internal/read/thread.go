@@ -53,6 +53,7 @@ func (rd *ThreadReader) ThreadRuns(ctx context.Context, thread event.ThreadID) (
 // not a run of the thread, the error is [event.ErrRunNotFound] or [event.ErrRunDeleted]. If q.Before does not come from
 // a view, it is [event.ErrBadCursor].
 func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+	// If a run is deleted or a flush ends during the read, the read can fail with ErrThreadChanged. It then begins again.
 	for tries := 0; ; tries++ {
 		v, err := rd.threadOnce(ctx, id, q)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
@@ -71,8 +72,8 @@ func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q eve
 	return v, err
 }
 
-// viewThread returns the thread without the values from events that are only in the archive. It adds those events to wanted,
-// and the caller reads them after the snapshot is closed. They then fill in their values.
+// viewThread returns the thread's view. Some of its fields come from events that are only in the archive, and stay empty for
+// now: viewThread adds these events to wanted. When the snapshot is closed, wanted.finish reads them and sets the fields.
 func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q event.ThreadQuery, wanted *wantedEvents) (v event.ThreadView, err error) {
 	v.ThreadID = id
 	// The cursor of a page is the position of the last run of the page before. The first page has no such limit.
@@ -87,6 +88,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 		return v, err
 	}
 	defer t.Close()
+	// From here on, t.want collects archived events in wanted.
 	if t.wanted = wanted; t.head.Metadata != "" {
 		v.Metadata = []byte(t.head.Metadata)
 	}
@@ -106,7 +108,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 	if err != nil {
 		return v, err
 	}
-	page, chain, err := t.page(ctx, &q, before)
+	page, chainRuns, err := t.page(ctx, &q, before)
 	if err != nil {
 		return v, err
 	}
@@ -118,7 +120,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 	if v.Runs, err = t.viewRuns(ctx, page.runs, countPending(interrupts, t.timeOfDay)); err != nil {
 		return v, err
 	}
-	err = t.viewInterrupts(ctx, interrupts, chain, &v)
+	err = t.viewInterrupts(ctx, interrupts, chainRuns, &v)
 	return v, err
 }
 
@@ -128,8 +130,9 @@ type threadPage struct {
 	next string // where the next page begins; empty on the last page
 }
 
-// page collects the runs that come after the one at position before. With q.Head it also returns all runs of that chain.
-// Only their interrupts count. Without q.Head it returns nil: all interrupts count.
+// page collects the runs that come after the one at position before. If q.Head names a run, page lists only the chain that
+// ends there: that run, its parent, and so on. The result chain then has all runs of the chain, also those of other pages,
+// because the view shows only their interrupts. Without q.Head, chain is nil, and the view shows all interrupts.
 func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before uint64) (p threadPage, chain map[stored.StreamID]bool, err error) {
 	limit := min(q.Limit, event.MaxRunLimit)
 	if limit <= 0 {
@@ -138,7 +141,7 @@ func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before 
 	if q.Head != "" {
 		chain = make(map[stored.StreamID]bool)
 	}
-	passed := q.Before == ""
+	pastCursor := q.Before == ""
 	err = t.Each(ctx, q.Head, func(r *stored.Run) bool {
 		if chain != nil {
 			chain[r.SID] = true
@@ -148,8 +151,8 @@ func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before 
 		if chain == nil && uint64(r.Ordinal) >= before {
 			return true
 		}
-		if chain != nil && !passed {
-			passed = uint64(r.Ordinal) == before
+		if chain != nil && !pastCursor {
+			pastCursor = uint64(r.Ordinal) == before
 			return true
 		}
 		if len(p.runs) == limit {
@@ -174,6 +177,7 @@ func (t *ThreadSnapshot) viewRuns(ctx context.Context, runs []*stored.Run, pendi
 		if err := memory.Keep(ctx, len(v.Metadata)); err != nil {
 			return nil, err
 		}
+		// show sets v.PendingInterrupts.
 		if pending.show(v); v.Ended {
 			if err := t.wantTerminal(ctx, r, v); err != nil {
 				return nil, err
@@ -213,6 +217,7 @@ func (t *ThreadSnapshot) viewQueue(ctx context.Context) (views []event.QueuedRun
 		v := &views[i]
 		v.Run, v.Messages = *r.View(), []byte("[]")
 		v.Open = nil
+		// The event at offset 0 is the RUN_STARTED, which has the run's input.
 		err = t.want(ctx, sid, 0, func(raw []byte) {
 			if messages := gjson.GetBytes(raw, "input.messages"); messages.IsArray() {
 				v.Messages = []byte(messages.Raw)

@@ -33,7 +33,7 @@ func appendChange(dst []byte, c *event.Change) []byte {
 type wakeEvent struct {
 	subscription event.SubscriptionID
 	stream       event.StreamName
-	generation   uint64
+	generation   uint64 // counts the wakes of the subscription
 	time         event.Time
 }
 

@@ -22,12 +22,13 @@ type transaction struct {
 	now     event.Time  // log time
 	level   event.Level // the roster's level when the entry began; rules that have changed check it
 
-	frames map[*event.Event][]byte // see [Entry]
+	frames map[*event.Event][]byte // the compressed form of the events that the entry has compressed; see [Entry]
 
 	effects xxhash.Digest // a hash of all changes: the next state hash
 
+	// A call is a run's request for a child run. Each call has a thread of its own, whose id names the call here.
 	interruptIndex map[event.ThreadID]interruptsByRun // interrupts of threads from which this entry has deleted runs
-	calls          []event.ThreadID                   // see [callChanged]
+	calls          []event.ThreadID                   // the calls with a new child or changed interrupts: see [callChanged]
 	shrunkCalls    []event.ThreadID                   // the calls that can have lost a run or an interrupt: see [endAbandoned]
 
 	// freePosition is for a command that creates several runs. A run's internal id contains the position of its command in the
@@ -54,10 +55,11 @@ func (tx *transaction) effect(numbers ...uint64) {
 	}
 }
 
-// clocks returns the two clocks by which streams and wakes expire, at this entry: the log's time, and the cluster's uptime.
+// clocks returns the log's time and the cluster's uptime at this entry. Streams, and the deadlines of subscriptions, expire by
+// these two clocks.
 func (tx *transaction) clocks() stored.Clocks { return tx.changes.Meta.Clocks() }
 
-// touch wakes the watches of that name.
+// touch marks the watches of that name, such as a run's id. They are woken after the entry is applied.
 func (tx *transaction) touch(name event.RunID) { tx.wake.Names = append(tx.wake.Names, name) }
 
 // touchRun wakes the watches of the run and of its thread.
@@ -89,12 +91,13 @@ func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 		return
 	}
 	raw := appendChange(nil, &change)
-	// The feed is stored like the log of a run, but its head is in Meta. AddRecord advances a temporary head, which is copied back.
-	c := &tx.changes.Meta.Changes
-	c.Trim(tx.now)
-	log := &stored.LogHead{SID: stored.ChangesID, Tail: c.Tail, Chain: c.Chain}
+	// The feed is stored like the log of a run, but its tail and its rolling hash (Chain) are in Meta. AddRecord advances them in
+	// a temporary head, from which they are copied back. The feed has no leases, so its records have the epoch 0.
+	feed := &tx.changes.Meta.Changes
+	feed.Trim(tx.now)
+	log := &stored.LogHead{SID: stored.ChangesID, Tail: feed.Tail, Chain: feed.Chain}
 	tx.changes.AddRecord(log, 0, tx.now, raw)
-	c.Tail, c.Chain = log.Tail, log.Chain
+	feed.Tail, feed.Chain = log.Tail, log.Chain
 	tx.wake.Changes = true
 }
 
@@ -106,7 +109,8 @@ func (tx *transaction) reportLease(r *stored.Run, renewed bool) {
 	}
 }
 
-// concernsLessor reports whether the run has had a lease, has a takeover window or a requested cancel, or is one for a claim.
+// concernsLessor reports whether the lessor may have to act on the run. That is so if the run has had a lease, has a limited
+// time in which a host must take it over (TakeoverMs), has a requested cancel, or was created for a host to claim (Offered).
 func concernsLessor(r *stored.Run) bool {
 	return r.Lease != "" || r.TakeoverMs != nil || r.CancelRequested || r.Offered()
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// growthCmd starts three nodes and measures how the speed of appends changes while something grows: one curve for
-// each command.
+// growthCmd starts three nodes and measures how the speed of appends changes while one quantity grows, such as the number of
+// runs. A "step" here is one value of that quantity, and the "curve" is the measurements at all steps.
 type growthCmd struct {
 	Of       string        `arg:"" enum:"runs,length,size,readers,leases" help:"What grows: runs, length (events in the run), size (bytes of an event), readers (of another run, which gets ten events per second) or leases (which are renewed)."`
 	Steps    []int         `help:"The values to measure at. Default: up to 100000 runs, 1000000 events, 16 MiB, 10000 readers and 10000 leases." placeholder:"N"`
@@ -65,11 +65,11 @@ func (c *growthCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	defer cluster.Stop()
 	nodes := cluster.Nodes
 	conn := cli.Connection{Server: []string{nodes[0].URL()}}
-	cl, r, err := connect(ctx, &conn)
+	cl, nodeRoles, err := connect(ctx, &conn)
 	if err != nil {
 		return err
 	}
-	g := &growth{of: c.Of, writers: c.Writers, prefix: benchPrefix(), client: cl, leader: r.leader}
+	g := &growth{of: c.Of, writers: c.Writers, prefix: benchPrefix(), client: cl, leader: nodeRoles.leader}
 	defer g.close()
 	steps := c.Steps
 	if len(steps) == 0 {
@@ -126,7 +126,7 @@ func grouped(n int) string {
 	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
 }
 
-// perSecond writes a speed. Large events take longer than a second.
+// perSecond formats a rate. A low rate gets a decimal, because an append of a large event can take longer than a second.
 func perSecond(n float64) string {
 	if n < 10 {
 		return fmt.Sprintf("%.1f", n)
@@ -168,17 +168,21 @@ const eventBytes = 256
 // inFlightBytes limits the size of all events that are being appended at the same time.
 const inFlightBytes = 16 << 20
 
+// measure lets the quantity grow to n, and then measures appends for the duration d.
 func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoint, error) {
 	writers, size := g.writers, eventBytes
-	run := func(writer, _ int) string { return fmt.Sprintf("%s-writer-%d", g.prefix, writer) }
+	// targetRun returns the run to which a writer appends next, after it has sent that many appends. By default, each writer has
+	// its own run.
+	targetRun := func(writer, _ int) string { return fmt.Sprintf("%s-writer-%d", g.prefix, writer) }
 	var err error
 	switch g.of {
 	case "runs":
 		err = g.create(ctx, n, func(i int) []byte { return g.start(g.run(i)) })
-		run = func(writer, sent int) string { return g.run((writer + sent*writers) % n) }
+		// The writers go round all n runs.
+		targetRun = func(writer, sent int) string { return g.run((writer + sent*writers) % n) }
 	case "length":
 		err = g.lengthen(ctx, n)
-		run = func(int, int) string { return g.prefix + "-long" }
+		targetRun = func(int, int) string { return g.prefix + "-long" }
 	case "size":
 		size, writers = n, max(1, min(writers, inFlightBytes/n))
 	case "readers":
@@ -197,14 +201,15 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 			return growthPoint{}, err
 		}
 		defer conn.Close()
+		// In these two curves, the target runs were created above.
 		if g.of != "runs" && g.of != "length" {
-			if err := beginRun(ctx, g.client, run(i, 0)); err != nil {
+			if err := beginRun(ctx, g.client, targetRun(i, 0)); err != nil {
 				return growthPoint{}, err
 			}
 		}
 		sent := 0
 		ops[i] = func() error {
-			request := load.Request("POST", g.leader, eventsPath(run(i, sent)), jsonHeader, body)
+			request := load.Request("POST", g.leader, eventsPath(targetRun(i, sent)), jsonHeader, body)
 			sent++
 			return conn.Do(randomizeDeltas(request))
 		}
@@ -212,8 +217,10 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 	return growthPoint{g.of, n, load.Run(ctx, ops, d)}, nil
 }
 
+// run returns the id of the run with the number i.
 func (g *growth) run(i int) string { return fmt.Sprintf("%s-%d", g.prefix, i) }
 
+// start returns the request that creates a run.
 func (g *growth) start(run string) []byte {
 	return load.Request("POST", g.leader, eventsPath(run), jsonHeader, benchStart(run))
 }
@@ -256,9 +263,9 @@ func (g *growth) lengthen(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	const most = 1000
+	const eventsPerAppend = 1000
 	for g.made < n && ctx.Err() == nil {
-		add := min(most, n-g.made)
+		add := min(eventsPerAppend, n-g.made)
 		if err := conn.Do(load.Request("POST", g.leader, eventsPath(run), jsonHeader, benchBatch(benchDelta(64), add))); err != nil {
 			return err
 		}
@@ -283,6 +290,7 @@ func (g *growth) follow(ctx context.Context, n int) error {
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the readers are too slow"))
 	defer cancel()
+	// The run begins with two events. Wait until each reader has got both.
 	if err := g.followers.Await(limited, int64(2*n)); err != nil {
 		return err
 	}
@@ -308,7 +316,7 @@ func (g *growth) lease(ctx context.Context, n int) error {
 		for j := i; j < min(n, i+leasesOfHost); j++ {
 			body = fmt.Appendf(body, `{"runId":%q,"epoch":1},`, g.run(j))
 		}
-		body = append(body[:len(body)-1], "]}"...)
+		body = append(body[:len(body)-1], "]}"...) // without the last comma
 		err = g.repeat(ctx, leaseMs/3*time.Millisecond, load.Request("PUT", g.leader, "/v1/leases", jsonHeader, body))
 	}
 	return err
@@ -325,7 +333,7 @@ func (g *growth) repeat(ctx context.Context, every time.Duration, request []byte
 	done.Go(func() {
 		defer conn.Close()
 		for ctx.Err() == nil {
-			if conn.Do(request) != nil { // the load must not end with one failure, and the curve shows what is slow
+			if conn.Do(request) != nil { // a failure does not end this background load
 				sleep.For(ctx, time.Millisecond)
 			}
 			sleep.For(ctx, every)

@@ -15,8 +15,8 @@ type recording struct {
 	// run, thread and parent are the recorded ids. Each can be empty.
 	run, thread, parent string
 	started, ended      bool
-	violation           error      // the first violation of the strict grammar
-	inside              *runExtent // see [runExtent]
+	violation           error      // the first violation of AG-UI's rules for the order of events
+	inside              *runExtent // the run that was open around this one, if it is not certain which events belong to which
 	// afterEnd is the number of events after the end, which no run can store. The first one is on line afterEndLine.
 	afterEnd, afterEndLine int
 }
@@ -33,13 +33,14 @@ func (r *recording) add(e eventfile.Entry) {
 	r.events, r.ended = append(r.events, e), isEnd(e)
 	// The ids come from the first RUN_STARTED. A recording without one takes them from its end.
 	if !r.started && (r.ended || e.Header.Type == event.TypeRunStarted) {
-		r.started = !r.ended
+		r.started = !r.ended // true if e is the RUN_STARTED
 		r.run, r.thread = recordedID(e, "runId", "run_id"), recordedID(e, "threadId", "thread_id")
 		r.parent = recordedID(e, "parentRunId", "parent_run_id")
 	}
 }
 
-// check sets r.violation. It returns an error if not even a lenient run would accept the events.
+// check sets r.violation. A recording with a violation can still be imported as a lenient run, for which fewer rules hold. check
+// returns an error if not even a lenient run would accept the events.
 func (r *recording) check() error {
 	if r.violation = r.walk(true); r.violation == nil {
 		return nil
@@ -50,6 +51,7 @@ func (r *recording) check() error {
 // walk checks the events against the strict or the lenient grammar, as the cluster would.
 func (r *recording) walk(strict bool) error {
 	used, first := map[event.IDHash]bool{}, r.events[0].Header
+	// Reuse allows an id to be started again when it is no longer open.
 	w := event.NewWalk(event.Progress{}, event.Rules{
 		Strict: strict, Reuse: true, Run: first.RunID, Thread: first.ThreadID, Used: func(h event.IDHash) bool { return used[h] },
 	})
