@@ -9,8 +9,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// checkDamagedEvery is how often a node downloads a damaged pack again while it waits to drop its copies. A new pack or a
-// change of the setting ends the wait.
+// A node drops its own copies of archived runs only after it has downloaded their pack and found it intact. A pack is an object
+// in the bucket with many ended runs. If it is damaged, the copies stay.
+
+// checkDamagedEvery is how long a node waits before it checks a damaged pack again. The wait ends earlier if a pack is added, or
+// if an operator sends the archive's setting.
 const checkDamagedEvery = 10 * time.Minute
 
 // dropLocalCopies removes this node's copies of archived runs when they are old enough, until ctx ends. The state machine
@@ -33,6 +36,7 @@ func (n *node) dropLocalCopies(ctx context.Context) {
 			n.reader.reportDamaged(id)
 			again = earliest(again, time.Now().Add(checkDamagedEvery))
 		}
+		// Always pause briefly, so that the number of checks does not grow with the number of appends.
 		sleep.For(ctx, checkEvery)
 		// Also try again when an operator sends the archive's setting (SetAt), and when packs were added or replaced.
 		n.awaitUntil(ctx, again, func(s *fsm.ArchiveState) bool {

@@ -10,7 +10,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// The leader collects ended runs into packs. It uploads a pack first, and then commits it to the Raft log.
+// The leader collects ended runs into packs, which are objects in the bucket. It builds a pack in a local file (a [draft]),
+// uploads it, and then commits it to the Raft log. Afterwards it writes the pack's search index and its Parquet tables.
+//
+// A [session] is the time in which one leader writes to the bucket. "The setting" is the archive's configuration, which an
+// operator sends. A run "waits" from its end until it is in a pack.
 
 // packBytes is the size at which a pack gets no more runs.
 const packBytes = 64 << 20
@@ -24,11 +28,11 @@ func (s *session) packEndedRuns(ctx context.Context) {
 	var due time.Time // when all runs move. Zero: no run waits
 	for ctx.Err() == nil {
 		var err error
-		switch now := s.State.Archive(); {
-		case now.SetAt != setAt || reached(due):
-			setAt, due = now.SetAt, time.Time{}
+		switch state := s.State.Archive(); {
+		case state.SetAt != setAt || reached(due):
+			setAt, due = state.SetAt, time.Time{}
 			err = s.packUntil(ctx, s.State.LogTime())
-		case now.WaitingRuns >= event.MaxPackRuns:
+		case state.WaitingRuns >= event.MaxPackRuns:
 			// With the time 0, only full packs are written.
 			err = s.packUntil(ctx, 0)
 		}
@@ -38,11 +42,12 @@ func (s *session) packEndedRuns(ctx context.Context) {
 		} else if due.IsZero() && s.State.Archive().WaitingRuns > 0 {
 			due = time.Now().Add(s.PackEvery)
 		}
+		// Always pause briefly, so that the number of checks does not grow with the number of appends.
 		sleep.For(ctx, checkEvery)
-		s.awaitUntil(ctx, due, func(now *fsm.ArchiveState) bool {
-			settingSent := now.SetAt != setAt
-			packIsFull := err == nil && now.WaitingRuns >= event.MaxPackRuns // after an error, the backoff comes first
-			firstRunWaits := due.IsZero() && now.WaitingRuns > 0
+		s.awaitUntil(ctx, due, func(state *fsm.ArchiveState) bool {
+			settingSent := state.SetAt != setAt
+			packIsFull := err == nil && state.WaitingRuns >= event.MaxPackRuns // after an error, the backoff comes first
+			firstRunWaits := due.IsZero() && state.WaitingRuns > 0
 			return settingSent || packIsFull || firstRunWaits
 		})
 	}
@@ -72,7 +77,9 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 		return err
 	}
 	defer d.close()
-	limit := min(packBytes, d.spare/2) // a run can need more space in a pack than on the nodes
+	// Plan with only half of the disk space that the draft may use, because a run can need more space in a pack than on the
+	// nodes.
+	limit := min(packBytes, d.spare/2)
 	for _, run := range runs {
 		// All runs of a pack must have ended on the same day, because the pack's tables are filed under that day. The first run is
 		// always added, even if it is larger than the limit.
@@ -113,8 +120,9 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 			signal(s.leftovers)
 		}
 	}()
-	// No name is used twice, because an upload that has failed can still arrive. The number follows the applied log index. So a
-	// second cluster that was started from copies of this one's disks hardly ever uses the same name.
+	// Each attempt gets a new number, and so a new name, because an upload that has failed can still arrive. The number is at
+	// least the applied log index. So a second cluster that was started from copies of this one's disks hardly ever uses the same
+	// name.
 	s.lastPack = max(s.lastPack+1, s.State.Applied())
 	id := event.PackID{Cluster: s.cluster, Term: s.term, Number: s.lastPack}
 	cmd, err := d.writer.Finish(id)

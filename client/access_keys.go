@@ -42,7 +42,7 @@ type Key struct {
 	ID        event.KeyID   `json:"id"`
 	Name      string        `json:"name"`
 	Grants    []event.Grant `json:"grants"`
-	Creator   event.KeyID   `json:"creator"` // empty: a root key
+	Creator   event.KeyID   `json:"creator"` // the key that has created it. Empty: a root key
 	CreatedAt event.Time    `json:"createdAt"`
 	ExpiresAt *event.Time   `json:"expiresAt"` // nil: it does not expire
 }
@@ -105,7 +105,7 @@ func (c *credentials) post(ctx context.Context, path string, body any, repeatabl
 	return decode(a, got)
 }
 
-// Keys lists the keys that the caller has created. With the verb operate, it lists all keys.
+// Keys lists the keys that the caller has created. If the caller has the permission "operate", it lists all keys.
 func (c *credentials) Keys(ctx context.Context) ([]Key, error) {
 	var got struct {
 		Keys []Key `json:"keys"`

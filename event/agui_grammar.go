@@ -5,6 +5,10 @@ import "fmt"
 // The grammar of a run says in which order its events may come. For example, TEXT_MESSAGE_CONTENT needs an open message.
 // Apply checks each append with a [Walk]. A strict run rejects events that break the grammar, and a lenient run only tracks
 // what is open.
+//
+// A [Span] is something that has begun and not ended, such as a message or a tool call. A lane is the agent or subagent that an
+// event comes from. A chunk stream is a span that consists of *_CHUNK events. It has no END event, so other events end it. A lane
+// has at most one open chunk stream.
 
 // Rules contains the rules by which a run's grammar is checked.
 type Rules struct {
@@ -23,8 +27,8 @@ type Rules struct {
 // whole batch was accepted, and drops it otherwise.
 //
 // The rules are those of the published AG-UI verifier and chunk transform (npm @ag-ui/client, verify.ts and
-// chunks/transform.ts), with two differences. A call can have only one result. Steps, spans and subagents can still be
-// open at the end.
+// chunks/transform.ts), with two differences. A call can have only one result. Steps, reasoning spans (REASONING_START) and
+// subagents can still be open at the end.
 type Walk struct {
 	Progress
 	rules Rules
@@ -43,7 +47,7 @@ func (w *Walk) Take(h *Header) (reason string) {
 		return "nothing may follow the run's terminal event"
 	}
 	if w.rules.Strict {
-		if h.Flaw != "" {
+		if h.Flaw != "" { // one of the event's own fields is invalid
 			return h.Type.String() + ": " + h.Flaw
 		}
 		if !w.Started && h.Type == TypeUnknown {
@@ -218,8 +222,7 @@ func (w *Walk) added(hash IDHash) bool {
 	return false
 }
 
-// open adds a span: something that has begun and not ended, such as a message or a tool call. In a lenient run, an event can
-// lack its id. No later event could close such a span, so it is not added.
+// open adds a span. In a lenient run, an event can lack its id. No later event could close such a span, so it is not added.
 func (w *Walk) open(s Span) string {
 	if s.ID == "" {
 		return ""
@@ -235,8 +238,8 @@ func (w *Walk) open(s Span) string {
 	if len(w.Spans) >= MaxOpenSpans || w.openBytes()+len(s.ID)+len(s.Lane) > MaxOpenIDBytes {
 		return fmt.Sprintf("over %d ids (or %d bytes of them) would be open at once", MaxOpenSpans, MaxOpenIDBytes)
 	}
-	// A result can come before its call, if it is for a call with the same id in an earlier run. With Reuse, these are
-	// two different calls.
+	// Answered says that a tool call has its result before its END. The run can have a result with this id already, which was for
+	// a call in an earlier run. Without Reuse, that result counts for the new call. With Reuse, these are two different calls.
 	s.Answered = s.Kind == SpanToolCall && w.rules.Strict && !w.rules.Reuse && w.used(HashID(spanResult, s.ID))
 	w.add(s)
 	return ""
@@ -297,8 +300,7 @@ func (w *Walk) result(h *Header) string {
 
 // chunked handles a *_CHUNK event. The event continues the chunk stream of its agent or subagent, or starts a new one.
 func (w *Walk) chunked(kind SpanKind, h *Header) string {
-	// Find the stream that the chunk continues. A lane is the agent or subagent of an event, and has at most one open
-	// stream.
+	// Find the stream that the chunk continues.
 	lane, open := h.Lane, -1
 	if h.ID != "" {
 		if i := w.find(kind, h.ID); i >= 0 && w.Spans[i].Chunked && !w.Spans[i].Ended {

@@ -40,11 +40,12 @@ func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 		h.activeRuns.remove(entry, err)
 		return false, err
 	}
-	if handle.Epoch().Leases() > 1 { // an earlier host had the run
+	if handle.Epoch().Leases() > 1 { // this is not the run's first lease, so an earlier host had the run
 		h.spawn(func() { h.resume(entry, handle) })
 		return true, nil
 	}
-	// Remember the cycle, from which markEarly predicts the epoch of the next new run.
+	// Epochs are counted in cycles, and a run's first epoch is cycle*EpochsPerCycle + 1. Remember the cluster's cycle, so that
+	// markEarly can predict that epoch for the next new run.
 	h.cycle.Store(uint64(handle.Epoch() / event.EpochsPerCycle))
 	run := h.newHeldRun(entry, handle, in)
 	run.marked = marked
@@ -53,10 +54,10 @@ func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 	return false, nil
 }
 
-// markEarly saves a commit. Before the agent gets a run's input, the host must write the mark (the event acp.handed), which tells
-// a later host that the agent may have acted. If the agent is ready, markEarly sends this mark directly after the request that
-// creates the run, so that the log writes both together. It must guess the run's first epoch for that. If the append arrives before
-// the creation or has the wrong epoch, it is rejected, and the mark is written later.
+// markEarly avoids the wait for a second Raft commit. Before the agent gets a run's input, the host must write the mark (the
+// event acp.handed), which tells a later host that the agent may have acted. If the agent is ready, markEarly sends this mark
+// directly after the request that creates the run, so that the log writes both together. It must guess the run's first epoch for
+// that. If the append arrives before the creation or has the wrong epoch, it is rejected, and the mark is written later.
 //
 // The returned channel gets the result of the append. It is nil if no mark is sent.
 func (h *Host) markEarly(n client.NewRun, job task) <-chan error {

@@ -42,6 +42,7 @@ func (s *sessions) ours(thread event.ThreadID) bool {
 	return ok && rest != "" && !strings.Contains(rest, "-")
 }
 
+// get returns the session of a thread, and creates it if this process has not used it yet.
 func (s *sessions) get(id event.ThreadID) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +102,8 @@ func (s *sessions) forUpdate(nativeID string, update json.RawMessage) *session {
 	return sess
 }
 
-// bindNative records that a process knows the session by that id.
+// bindNative records that the agent's process p knows the session as nativeID. It also gives the session the updates that have
+// arrived before that id.
 func (s *sessions) bindNative(sess *session, p *process, nativeID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,6 +9,14 @@ import (
 	"github.com/runlog/runlog/event/places"
 )
 
+// A host asks for work with a claim, and the leader picks ready runs for it. This file keeps the waiting claims, and makes
+// the picks. Its terms:
+//   - An [offer] is a run that claims can get. [readyRuns] keeps the offers in trees, sorted by their rank.
+//   - A holder is the name under which a host holds leases. An instance is one process of a host.
+//   - A [presence] says until when a host, or a group of hosts, counts as alive. [windowPauses] tracks that from the claims,
+//     because a run that waits for a live host must not fail at the end of its takeover window.
+//   - A slot is the right of one run to have a host. An agent's concurrency and a run's [event.Limit] each bound the slots.
+
 // promiseTime is how long picked runs are promised to a claim, so that no other claim gets them. If the claim's command is
 // not applied by then, the runs are ready again.
 const promiseTime = 2 * time.Second
@@ -17,13 +25,13 @@ const promiseTime = 2 * time.Second
 type Waiter struct {
 	claim      event.Claim
 	host       hostID
-	present    []*presence   // nil after [Claims.Leave]
+	present    []*presence   // what the claim keeps alive. nil after [Claims.Leave]
 	queueEntry *list.Element // nil: it waits no longer
 	done       chan struct{}
 	picks      []event.Pick
 	expired    []event.Pick        // those of the picks that are takeovers
 	promised   map[*offer]struct{} // the picked runs that have not changed since
-	until      time.Duration       // how long they are kept
+	until      time.Duration       // when the promise ends, by the clock windowPauses.now
 	// reserved counts the runs that are being created for it: see [Claims.Reserve].
 	reserved int
 }
@@ -49,9 +57,9 @@ type Claims struct {
 	withPicks    map[*Waiter]struct{} // the claims to which runs are promised
 }
 
-func newClaims(b *readyRuns, e *windowPauses) *Claims {
+func newClaims(ready *readyRuns, pauses *windowPauses) *Claims {
 	return &Claims{
-		readyRuns: b, windowPauses: e, waiting: make(map[event.AgentName]*list.List),
+		readyRuns: ready, windowPauses: pauses, waiting: make(map[event.AgentName]*list.List),
 		open: make(map[event.IdempotencyKey]*Waiter), withPicks: make(map[*Waiter]struct{}),
 	}
 }
@@ -60,7 +68,8 @@ func newClaims(b *readyRuns, e *windowPauses) *Claims {
 // also ends that attempt if it still waits.
 func (cs *Claims) Enter(c event.Claim) *Waiter {
 	w := &Waiter{claim: c, host: hostOf(&c), done: make(chan struct{})}
-	// The leader does not know this host yet. Only a claim shows whether a host belongs to one tenant.
+	// This is the first claim that the leader sees from this host. Only a claim shows whether a host belongs to one tenant, so
+	// the runs that the host holds already can be listed under that tenant only now.
 	if cs.windowPauses.holders[host{c.Agent, w.host}] == nil {
 		cs.readyRuns.moveRunsToTenantHost(w)
 		cs.assign()
@@ -141,8 +150,9 @@ func (cs *Claims) Withdraw(key event.IdempotencyKey) {
 // HasRuns reports whether the claim with this key has got leases.
 func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.readyRuns.byKey[key]) > 0 }
 
-// Reserve chooses a waiting claim for a run that is about to be created, or returns nil. It takes only claims whose
-// credential was checked at the log entry keysChanged or later. The claim gets no picks until [Claims.Settle].
+// Reserve chooses a waiting claim for a run that is about to be created, or returns nil. The claim gets no picks until
+// [Claims.Settle]. keysChanged is the log index of the last change of an access key. A claim whose credential was checked before
+// that index is not chosen, because its key can be revoked by now. Neither is a claim whose field Checked is 0.
 //
 // The new run overtakes no older one, because a claim waits only while it can take none of the ready runs. Reserve returns
 // nil for an agent with a concurrency limit, because only picks count in the agent's slots at once.
@@ -177,7 +187,8 @@ func (cs *Claims) Settle(w *Waiter, over bool) {
 	}
 }
 
-// pick adds a run to the claim's picks.
+// pick adds a run to the claim's picks. If the run's host has died, Company counts the runs on that host that are equally
+// suspected of the crash.
 func (w *Waiter) pick(o *offer) {
 	p := event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
 	w.picks = append(w.picks, p)
@@ -251,42 +262,45 @@ func (cs *Claims) assignFrom(agent event.AgentName, first *list.Element, allowSa
 	// First round: one run for each claim. left searches all threads, and only shows whether any run remains.
 	for e := first; e != nil && left.first() != nil; e = e.Next() {
 		if w := e.Value.(*Waiter); w.wantsMore() {
-			if h := cs.searchFor(w, allowSameHolder); cs.pickNext(h) {
-				served = append(served, h)
+			if sc := cs.searchFor(w, allowSameHolder); cs.pickNext(sc) {
+				served = append(served, sc)
 			}
 		}
 	}
 	// Further rounds: a claim drops out when it has enough runs, or finds none.
 	for more := slices.Clone(served); len(more) > 0; {
-		more = slices.DeleteFunc(more, func(h searchingClaim) bool { return !h.wantsMore() || !cs.pickNext(h) })
+		more = slices.DeleteFunc(more, func(sc searchingClaim) bool { return !sc.wantsMore() || !cs.pickNext(sc) })
 	}
-	for _, h := range served { // the searches are over, so the picked runs can now leave their trees
-		for o := range h.promised {
+	// The trees of ready runs must not change during a search. The searches are over now, so the picked runs can leave them.
+	for _, sc := range served {
+		for o := range sc.promised {
 			cs.readyRuns.dequeue(o, places.OnHost)
 		}
-		h.until, cs.withPicks[h.Waiter] = cs.windowPauses.now()+promiseTime, struct{}{}
-		cs.stopWaiting(h.Waiter)
+		sc.until, cs.withPicks[sc.Waiter] = cs.windowPauses.now()+promiseTime, struct{}{}
+		cs.stopWaiting(sc.Waiter)
 	}
 }
 
 func (w *Waiter) wantsMore() bool { return len(w.picks) < w.claim.Max && w.reserved == 0 }
 
 // pickNext promises one more run to a claim. It reports whether there was one.
-func (cs *Claims) pickNext(h searchingClaim) bool {
-	o := h.search.first()
+func (cs *Claims) pickNext(sc searchingClaim) bool {
+	o := sc.search.first()
 	if o == nil {
 		return false
 	}
-	if h.promised == nil {
-		h.promised = make(map[*offer]struct{})
+	if sc.promised == nil {
+		sc.promised = make(map[*offer]struct{})
 	}
-	o.promised, h.promised[o] = h.Waiter, struct{}{}
-	h.pick(o)
-	cs.readyRuns.holders.add(h.host, o, o.suspicion())
+	o.promised, sc.promised[o] = sc.Waiter, struct{}{}
+	sc.pick(o)
+	// Count the run at once, so that the next pick sees it: for its host, in its agent's slots, as the turn of its tenant
+	// (o.name is the run's thread), and in the slots of its limit.
+	cs.readyRuns.holders.add(sc.host, o, o.suspicion())
 	cs.readyRuns.count(o, places.OnHost)
 	cs.readyRuns.turns.of(o.agent()).serve(event.Tenant(o.name))
 	if o.needsSlot() {
-		cs.readyRuns.limitOf(o).usedSlots++ // dequeue reviews the limit
+		cs.readyRuns.limitOf(o).usedSlots++ // not addUsedSlots, because the trees must not change before the search is over
 	}
 	return true
 }

@@ -10,6 +10,7 @@ import (
 // equalNodes compares two values as JavaScript does after JSON.parse: numbers as float64, strings by their decoded text,
 // objects without regard to the order of fields.
 func equalNodes(a, b *jsonNode) bool {
+	// A node keeps its JSON in raw until parse expands an object or an array. Strings, numbers, booleans and null stay in raw.
 	a.parse()
 	b.parse()
 	switch {
@@ -17,6 +18,7 @@ func equalNodes(a, b *jsonNode) bool {
 		return equalObjects(a, b)
 	case a.isArray || b.isArray:
 		return a.isArray == b.isArray && slices.EqualFunc(a.arr, b.arr, equalNodes)
+	// keyBytes decodes a JSON string.
 	case scan.IsString(a.raw) || scan.IsString(b.raw):
 		return scan.IsString(a.raw) && scan.IsString(b.raw) && string(keyBytes(a.raw)) == string(keyBytes(b.raw))
 	}
@@ -34,7 +36,7 @@ func equalObjects(a, b *jsonNode) bool {
 		return false
 	}
 	for _, field := range a.obj.fields {
-		if field.removed {
+		if field.removed { // a removed field stays in the list, but is not in the index
 			continue
 		}
 		if value := b.obj.get(field.key); value == nil || !equalNodes(field.value, value) {

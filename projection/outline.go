@@ -9,15 +9,18 @@ import (
 
 // outlineFold computes when the events of a run were written: by which epochs, in which bursts, and for which messages.
 // It contains no text, so it stays small for runs of any length. The web UI draws a run's timeline from it.
+//
+// ids makes message ids unique, as in the transcript. chunks assigns each *_CHUNK event to its message. A [moment] is the offset
+// and the time of an event.
 type outlineFold struct {
 	ids        uniqueIDs
 	chunks     chunkStreams
 	epochs     []epochStart
 	bursts     []burst
-	resolution event.Time // events that are at most this far apart can be in the same burst
+	resolution event.Time // the longest time that one burst may cover. It grows with the run
 	messages   []*messageTiming
 	byID       map[string]*messageTiming
-	bytes      int
+	bytes      int // the estimated size of messages
 }
 
 // epochStart is the first event that an epoch wrote.
@@ -40,7 +43,7 @@ type messageTiming struct {
 	id          string // JSON string
 	role        role
 	first, last moment
-	withdrawn   bool // by its last event
+	withdrawn   bool // its END event has removed it from the transcript: see [event.WithdrawnKey]
 }
 
 // maxBursts limits the number of bursts. When a run has more, neighbours are joined until half of them remain.
@@ -75,8 +78,9 @@ func (o *outlineFold) Apply(r event.Record) {
 		o.epochs[len(o.epochs)-1].recordWait(&f, now)
 	}
 	o.ids.apply(&f)
-	if s := o.chunks.apply(&f); !s.reject {
-		o.applyMessageEvent(&f, s, now)
+	// A chunk that belongs to no message is ignored.
+	if chunk := o.chunks.apply(&f); !chunk.reject {
+		o.applyMessageEvent(&f, chunk, now)
 	}
 }
 
@@ -117,13 +121,14 @@ func (o *outlineFold) joinBursts(i int) {
 	o.bursts = kept
 }
 
-// applyMessageEvent records an event of a text or reasoning message. s.stream is set if the event is a *_CHUNK.
-func (o *outlineFold) applyMessageEvent(f *eventFields, s expansion, now moment) {
-	if s.stream != nil {
-		if s.stream.kind == streamText {
-			o.recordWrite(s.stream.id, textRole([]byte(s.stream.role[1:len(s.stream.role)-1])), s.start, now)
-		} else if s.stream.kind == streamReasoning {
-			o.recordWrite(s.stream.id, roleReasoning, s.start, now)
+// applyMessageEvent records an event of a text or reasoning message. chunk.stream is set if the event is a *_CHUNK.
+func (o *outlineFold) applyMessageEvent(f *eventFields, chunk expansion, now moment) {
+	if chunk.stream != nil {
+		if chunk.stream.kind == streamText {
+			// The role is a JSON string, so cut off its quotes.
+			o.recordWrite(chunk.stream.id, textRole([]byte(chunk.stream.role[1:len(chunk.stream.role)-1])), chunk.start, now)
+		} else if chunk.stream.kind == streamReasoning {
+			o.recordWrite(chunk.stream.id, roleReasoning, chunk.start, now)
 		}
 		return
 	}
@@ -194,6 +199,7 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `],"messages":[`...)
 	for i, w := range o.messages {
 		dst = appendField(append(appendSeparator(dst, i), '{'), "messageId", orEmpty(w.id))
+		// roleNames ends at roleActivity, so min keeps the index in range.
 		dst = appendField(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
 		dst = appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last)
 		if w.withdrawn {

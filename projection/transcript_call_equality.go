@@ -15,6 +15,7 @@ import (
 // sameCall reports whether two calls have the same name and the same arguments. It compares the arguments by value, because
 // frameworks encode them again. Empty arguments are an empty object.
 func sameCall(a, b Call) bool {
+	// Nothing needs parsing if the names differ (false), or if the names and the texts of the arguments are equal (true).
 	if a.Name != b.Name || a.Arguments == b.Arguments {
 		return a.Name == b.Name
 	}
@@ -69,6 +70,7 @@ func decimalOf(n json.Number) decimal {
 	if err != nil {
 		return decimal{digits: string(n)}
 	}
-	// The exponent grows by the digits before the point, and falls by the zeros that are trimmed at the front.
+	// Moving the point before the first digit raises the exponent by len(whole). Each leading zero that is trimmed lowers it by
+	// 1.
 	return decimal{negative, strings.TrimLeft(digits, "0"), exponent + int64(len(whole)-len(digits))}
 }

@@ -2,9 +2,9 @@ package projection
 
 import "slices"
 
-// moveResultsToCalls moves results that are separated from their calls directly after the message that made the call, as the
-// published client does after a snapshot. Model providers reject a history in which another message is between the two.
-// If a call already has its result in the right position, that result stays there.
+// moveResultsToCalls puts each tool result directly after the message with its call. For example, [call, user, result] becomes
+// [call, result, user]. Model providers reject a history in which another message is between the two. The AG-UI client does the
+// same after a MESSAGES_SNAPSHOT. If a call already has its result in the right position, that result stays there.
 func moveResultsToCalls(msgs []*message) []*message {
 	moves := strayResults(msgs)
 	if len(moves) == 0 {
@@ -75,7 +75,7 @@ func strayResults(msgs []*message) map[int][]int {
 type strayFinder struct {
 	callPositions map[string]int  // the index of the message with the call
 	hasResult     map[string]bool // a result follows that message directly, so the call needs no other
-	stray         map[string]int  // the index of its last result after another message, or of its first one before the call
+	stray         map[string]int  // the index of the result to move: the last late one, else the first one before the call
 	preceding     int             // the index of the last message that separates results
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/raftlog/repair"
 )
 
-// metrics are the metrics of this package. No label contains an id of a client.
+// metrics are the metrics of this package. No label contains an id that a client has chosen, such as that of a run.
 type metrics struct {
 	outcomes    map[string]prometheus.Counter
 	groupSize   prometheus.Histogram
@@ -41,16 +41,16 @@ func newMetrics() *metrics {
 	for _, o := range []string{"done", "refused", "unknown", "overloaded", "no_space", "unavailable"} {
 		m.outcomes[o] = proposals.WithLabelValues(o)
 	}
-	seconds := prometheus.ExponentialBuckets(0.0001, 2, 16)
+	latencyBuckets := prometheus.ExponentialBuckets(0.0001, 2, 16)
 	m.groupSize = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: metricsPrefix + "group_commands", Help: "Commands that were sent together.",
 		Buckets: prometheus.ExponentialBuckets(1, 2, 13),
 	})
 	m.commit = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: metricsPrefix + "commit_seconds", Help: "Time from giving a group to Raft to its results.", Buckets: seconds,
+		Name: metricsPrefix + "commit_seconds", Help: "Time from giving a group to Raft to its results.", Buckets: latencyBuckets,
 	})
 	m.storeLogs = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: metricsPrefix + "store_logs_seconds", Help: "Time of one durable write of the log.", Buckets: seconds,
+		Name: metricsPrefix + "store_logs_seconds", Help: "Time of one durable write of the log.", Buckets: latencyBuckets,
 	})
 	m.pending = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: metricsPrefix + "pending_proposals", Help: "Proposals of this node that have no result yet.",
@@ -102,6 +102,7 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 	gauge := func(name, help string, f func() float64) {
 		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: metricsPrefix + name, Help: help}, f))
 	}
+	// These two collectors report the ready runs, and the members that do not respond to this node.
 	m.all = append(m.all, backlogMetrics{n.lessor}, n.memberProbe)
 	gauge("term", "Raft's term.", func() float64 { return float64(n.raft.CurrentTerm()) })
 	gauge("commit_index", "Last log entry that is committed, as far as this node knows.", func() float64 { return float64(n.raft.CommitIndex()) })

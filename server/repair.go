@@ -54,7 +54,7 @@ func (c *Config) repair(ctx context.Context) error {
 		return fmt.Errorf("the %s of this node is damaged (%s), and %w", damaged.Part, damaged.Reason, ErrNoRepair)
 	}
 	why := fmt.Sprintf("the %s is damaged and is being replaced: %s", damaged.Part, damaged.Reason)
-	registry := c.registry(false)
+	registry := c.registry(false) // false: the node is not suspended for lack of disk space
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "runlog_repairing", Help: "1 while the node replaces damaged data and takes no part in the cluster.",
 	}, func() float64 { return 1 }))
@@ -74,8 +74,8 @@ func (c *Config) repair(ctx context.Context) error {
 	})
 }
 
-// failState is fail for errors of the state machine. It also records damage, which the state machine cannot do
-// itself.
+// failState stops the node after an error of the state machine, like [Node.fail]. If the error is damage, it first records that
+// in the directory, which the state machine cannot do itself.
 func (n *Node) failState(err error) {
 	if part, markErr := damage.Condemn(n.cfg.Dir, err); part != damage.None {
 		n.cfg.log.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, markErr))
@@ -86,10 +86,10 @@ func (n *Node) failState(err error) {
 // openState opens the state machine. Some damage crashes the process during the opening, so that no error can be recorded. Therefore
 // a file records each attempt until it returns. If several processes have died in an attempt, the state counts as damaged.
 func openState(dir string, cfg fsm.Config) (*fsm.Machine, error) {
-	opened, err := damage.Opening(dir, damage.State)
+	endAttempt, err := damage.Opening(dir, damage.State)
 	if err != nil {
 		return nil, err
 	}
-	defer opened()
+	defer endAttempt()
 	return fsm.Open(cfg)
 }

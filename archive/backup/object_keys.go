@@ -21,9 +21,9 @@ const (
 	indexDigits = 20
 )
 
-// baseName names a base by the index of its last entry. The backup always keeps its two newest bases. To get rid of an older
-// base, an idle cluster must therefore write a second base of the same index. Such bases differ in copy, which starts at 1.
-// Their keys are base/<index> and base/<index>.2.
+// baseName names a base by the index of its last entry. The backup always keeps its two newest bases. Suppose that the older one
+// must go, because it has deleted content, and the cluster is idle. Then the leader must write a second base of the same index.
+// Such bases differ in copy, which starts at 1. Their keys are base/<index> and base/<index>.2.
 type baseName struct{ index, copy uint64 }
 
 func (b baseName) key() string {
@@ -132,12 +132,12 @@ func (l listing) end() (index uint64) {
 // unneeded returns the objects that the two newest bases do not need: all older bases, and the log objects that have no entry
 // after the second newest base.
 func (l listing) unneeded() listing {
-	older := len(l.bases) - 2
-	if older < 0 {
+	secondNewest := len(l.bases) - 2
+	if secondNewest < 0 {
 		return listing{}
 	}
-	needed := func(o logName) bool { return o.last > l.bases[older].index }
-	return listing{bases: l.bases[:older], logs: slices.DeleteFunc(slices.Clone(l.logs), needed)}
+	needed := func(o logName) bool { return o.last > l.bases[secondNewest].index }
+	return listing{bases: l.bases[:secondNewest], logs: slices.DeleteFunc(slices.Clone(l.logs), needed)}
 }
 
 func (l listing) empty() bool { return len(l.bases)+len(l.logs) == 0 }

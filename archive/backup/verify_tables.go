@@ -13,9 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Each pack should have its Parquet table files, and this file checks them. But even a healthy cluster lacks them for a
-// moment. The leader writes them after a pack's commit, and deletes them before it replaces the pack. If it stops in between,
-// the next leader writes them. A restore does not need them.
+// A pack is an object in the bucket with many ended runs. Each pack should also have Parquet table files, and this file checks
+// them. But even a healthy cluster lacks them for a moment. The leader writes them after a pack's commit, and deletes them before
+// it replaces the pack. If it stops in between, the next leader writes them. A restore does not need them.
 
 // A missing file gets tablesWithin to appear, and tablesPerMiB for each MiB of its pack.
 const (
@@ -23,7 +23,8 @@ const (
 	tablesPerMiB = time.Second
 )
 
-// tabledPack is an intact pack that has runs and belongs to the cluster itself. So it should have its table files.
+// tabledPack is a pack that should have its table files: it is intact, still has runs (RetiredAt is 0), and was written by this
+// cluster, not inherited through a restore.
 type tabledPack struct {
 	fsm.Pack
 	newest bool // the cluster has written no later pack
@@ -145,6 +146,7 @@ func (v *verifier) readTables(ctx context.Context, seen map[string]bool) error {
 			return err
 		case damage == nil:
 			v.Tables++
+		// A file that is gone was deleted after the listing, which is no problem.
 		case !absent(damage):
 			v.addProblem(fmt.Errorf("%s: %w", o.Key, damage))
 		}

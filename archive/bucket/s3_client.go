@@ -54,6 +54,7 @@ func newClient(c Config, bucket string) (*minio.Client, error) {
 		Region:     cmp.Or(c.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 		MaxRetries: attempts,
 	}
+	// Servers other than Amazon's get the default region of S3.
 	if options.Region == "" && !s3utils.IsAmazonEndpoint(*endpoint) {
 		options.Region = "us-east-1"
 	}
@@ -110,6 +111,7 @@ func credentialsOf(source string) (*credentials.Credentials, error) {
 		return creds, nil
 	}
 	creds := credentials.New(&credentialsFile{credentials.FileAWSCredentials{Filename: source}})
+	// Read the file once now, so that a mistake shows at the start. checkAtStart gives up without an error if the read hangs.
 	return creds, checkAtStart(func() error {
 		_, err := creds.GetWithContext(nil)
 		return err

@@ -15,7 +15,8 @@ import (
 //
 // A run from a claim goes back to the cluster, because another host can have other code. Any other run fails.
 func (x *execution) leaveDiverged(ctx context.Context, why error) error {
-	if x.claimed != nil && x.probe == nil { // all hosts of a crash test have the same code
+	// probe is set only in a crash test. There all hosts have the same code, so another host would diverge, too.
+	if x.claimed != nil && x.probe == nil {
 		switch err := x.giveBack(ctx, why); {
 		case err == nil:
 			return fmt.Errorf("%w: %w", client.ErrReleased, why)
@@ -29,6 +30,7 @@ func (x *execution) leaveDiverged(ctx context.Context, why error) error {
 
 // failStopped ends the run with the error that has stopped its work.
 func (x *execution) failStopped(ctx context.Context, code string, why error) error {
+	// The failure can start a deferred child, such as a cleanup. Steps that have timed out but still run get time to end first.
 	x.awaitFunctionsBefore(x.hostCtx, event.StatusFailed)
 	if _, err := x.handle.Append(ctx, errorEvent(event.RunError{Message: why.Error(), Code: code}, nil)); err != nil {
 		return x.release(ctx, why) // the next host will meet the same error
@@ -43,7 +45,8 @@ func (x *execution) giveBack(ctx context.Context, why error) error {
 	for releaseRecorded, unknown := false, false; ; {
 		err := x.handle.Client().RequireLevel(ctx, event.LevelJobs, "giving a run back")
 		if err == nil && !releaseRecorded {
-			// This record says that the host has not died. Only a host outside Serve needs it, to count the takeovers.
+			// This record says that the host has not died. Only a later host that does not use Serve needs it, to count the
+			// takeovers.
 			_, _ = x.handle.Append(ctx, record{Released: true}.event())
 			releaseRecorded = true
 		}

@@ -8,6 +8,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// An agent's concurrency is the number of its slots, and a run needs a slot to have a host. A caller keeps its slot while it
+// waits for a child. If callers had all slots, their children would never run. This file has the exceptions that prevent that. A
+// [Count] has these facts about each agent:
+//   - leaves: the threads that have a run on a host, and no descendant on one. Such a run may be waiting for a child.
+//   - lenders: the leaves with a ready descendant of the same agent. That descendant can borrow the leaf's slot.
+//   - families[thread].readyBelow: how many ready runs of the agent descend from that thread.
+//
+// A "limit" is another bound, with slots of its own: the [event.Limit] of a run. A run whose lease has expired keeps its slot in
+// the limit for its next host (KeepsLimit).
+
 // Gate decides with the settings of agents which runs get a slot. It is valid until its count changes, and only one goroutine
 // can use it.
 type Gate struct {
@@ -32,9 +42,12 @@ func (g *Gate) Free(name event.AgentName) int {
 // Admits reports whether a ready run may get a host.
 func (g *Gate) Admits(r Run) bool {
 	free, a := g.Free(r.Agent), g.count.of(r.Agent)
-	if free > 0 || free == 0 && r.KeepsLimit && len(a.lenders) > 0 { // the waiting caller's child can wait for that limit
+	// Without a free slot, a run that keeps a slot in a limit may take a slot that a caller lends to its child. That child can
+	// need the same limit, and cannot start while this run keeps that slot.
+	if free > 0 || free == 0 && r.KeepsLimit && len(a.lenders) > 0 {
 		return true
 	}
+	// The run may borrow the slot of a run from which it descends: one of its own agent, or, in a deadlock, one of another agent.
 	for caller := range r.Callers() {
 		if _, lends := a.lenders[caller]; lends {
 			return true
@@ -84,12 +97,15 @@ func (g *Gate) Deadlock() []event.AgentName {
 	if g.searched {
 		return g.deadlock
 	}
+	// Begin with the agents that have no slot to give or to lend.
 	var blocked []event.AgentName
 	for name, a := range g.count.agents {
 		if g.Free(name) <= 0 && len(a.lenders) == 0 {
 			blocked = append(blocked, name)
 		}
 	}
+	// Remove each agent with a run that does not wait for one of these agents, because that run can end and free its slot. Repeat
+	// until none is removed. The remaining agents wait only for each other.
 	for {
 		i := slices.IndexFunc(blocked, func(name event.AgentName) bool { return !g.count.onlyWaits(name, blocked) })
 		if i < 0 {

@@ -26,7 +26,8 @@ type Query struct {
 // maxPatterns limits the work of a lookup. With fewer patterns there can only be more candidates.
 const maxPatterns = 32
 
-// NewQuery returns the query for runs that have all of these terms. The terms have the canonical form.
+// NewQuery returns the query for runs that have all of these terms. The terms must be normalised like the indexed texts: see
+// AppendCanonical in package words.
 func NewQuery(terms [][]byte) *Query {
 	var patterns [][]byte
 	add := func(entry []byte, begins, ends bool) {
@@ -65,8 +66,8 @@ func NewQuery(terms [][]byte) *Query {
 // sectionBuffers keeps a search from making garbage of the size of the whole index.
 var sectionBuffers = sync.Pool{New: func() any { return new(wordList) }}
 
-// Candidates returns the rows that can have a match. The set says nothing about rows that are not [Listed]. Between the
-// parts of its work it calls pause, and ends with its error.
+// Candidates returns the rows that can have a match. The set says nothing about runs whose words are not in the catalog (see
+// [Listed]). Candidates calls pause after each pattern. If pause returns an error, the lookup ends with that error.
 func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
 	// all has the rows that match every pattern so far, and one has those that match the current pattern.
 	all, one := FullSet(s.Len()), NewSet(s.Len())
@@ -98,7 +99,8 @@ func (s *Catalog) Candidates(q *Query, pause func() error) (Set, error) {
 	return all, nil
 }
 
-// wordList has the words and the lists of a catalog in memory.
+// wordList has the words of a catalog in memory, and for each entry the list of its rows. The marks are a sparse index from
+// entries to their lists: see [wordList.rowsAt].
 type wordList struct {
 	words        []byte
 	section      []byte
@@ -132,7 +134,8 @@ func (l *wordList) rangeOf(pattern []byte) (from, to int) {
 	if pattern[0] != '\n' {
 		return 0, len(l.words)
 	}
-	compare := func(at int) int { // the entry that has this position
+	// compare compares the pattern with the beginning of the entry that contains the position at.
+	compare := func(at int) int {
 		entry := l.words[bytes.LastIndexByte(l.words[:at+1], '\n'):]
 		return bytes.Compare(entry[:min(len(entry), len(pattern))], pattern)
 	}
@@ -152,7 +155,7 @@ func (l *wordList) next(pattern []byte, from, to int) int {
 		return -1
 	}
 	if pattern[0] == '\n' {
-		at++
+		at++ // from the line feed to the entry itself
 	}
 	return from + at
 }

@@ -15,8 +15,10 @@ import (
 // that: it has the ended runs that are in no pack, sorted by their end. It belongs to this node. Flushes keep it current from the
 // time at which the archive is first enabled. Older runs, and the runs of a state that came from a snapshot or a backup, are added
 // when the index is first needed: see [Store.IndexWaiting].
+//
+// A head is the stored state of a run. A pointer says where in a pack an archived run is.
 
-// waitingMark is the key that says whether the index is complete, and at which head building it continues.
+// waitingMark is the key that says whether the index is complete. If not, it has the key of the head at which the scan goes on.
 var waitingMark = []byte{keyWaiting}
 
 func waitingKey(r *Run) []byte {
@@ -28,7 +30,7 @@ func (o *Overlay) SetWaiting(r *Run, waits bool) {
 	if o.waiting == nil {
 		o.waiting = make(map[string]bool)
 	}
-	o.Grow(32)
+	o.Grow(32) // about the bytes that this key adds to the next flush
 	o.waiting[string(waitingKey(r))] = waits
 }
 
@@ -103,7 +105,8 @@ func EachWaiting(txn *badger.Txn, limit int, f func(*Run)) error {
 		if err != nil || len(sids) == 0 {
 			return err
 		}
-		// Badger can bring a removed entry back, so the run's head and pointer decide.
+		// Badger can bring a deleted key back, so the index is only a hint. A run waits only if it still exists and has no
+		// pointer.
 		pointers, errPointers := LookUpLogs(txn, KeyPointer, sids)
 		liveRun, err := LiveRuns(txn, sids)
 		if err = errors.Join(errPointers, err); err != nil {

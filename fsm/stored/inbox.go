@@ -14,16 +14,16 @@ func (h *Head) fitsInbox() bool {
 	return h.Parent == "" && h.Answers == 0 && h.Bytes <= event.MaxInboxBytes
 }
 
-// Inbox returns the queued runs whose messages an open run can take at that time, the oldest first. A run that must end takes
-// none, because the message that has cancelled it is the next turn.
+// Inbox returns the queued runs whose messages the open run sid, the taker, can take at the time now, the oldest first. A run
+// whose cancel is requested takes none, because the message that has cancelled it is the next turn.
 func (o *OpenRuns) Inbox(sid StreamID, now event.Time) (inbox []*OpenRun) {
 	taker := o.BySID[sid]
 	if _, cancelled := o.cancelled[taker]; taker == nil || cancelled || taker.Queued() {
 		return nil
 	}
 	for _, e := range taker.thread.Runs {
-		// This run already had its turn, but now waits for the retry of a failed run before it. Its message is older than all queued
-		// ones, which must not overtake it.
+		// The run e has left the queue already, but now waits for the retry of a failed run before it. Its message is older than
+		// all queued ones, which must not overtake it.
 		if e.Await().Retry {
 			return nil
 		}

@@ -14,8 +14,9 @@ import (
 // The index of thread ids finds the threads whose ids begin with a prefix. The other keys of a thread cannot do that,
 // because they begin with its hash or its last activity.
 //
-// A run that is created without a thread id gets a thread with the run's own id. The run's [KeyName] key stays as long as
-// that thread has runs, and a search reads these keys too. So only the other threads need a key in this index.
+// A run that is created without a thread id gets a thread with the run's own id. Each run has a "name": a [KeyName] key that
+// maps its id to its stream id. The name stays as long as that thread has runs, and a search reads the names too. So only the
+// threads whose id is not the name of a run need a key in this index.
 //
 // Each node builds its own index, and exports do not contain it. The index can contain threads that no longer exist, so the
 // caller must read the thread's head.
@@ -25,15 +26,16 @@ var threadIDsMark = []byte{KeyThreadID}
 
 // threadID enters a new thread into the index, or removes a thread without runs.
 func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
-	// named says that this overlay has changed the entry of a run with the thread's id. t.Live is the number of the thread's runs, and
-	// t.Was is 0 if it had none before this overlay.
+	// The overlay o has the changes that this flush writes. t.Live is the number of the thread's runs, and t.Was is 0 if it had
+	// none before o. named says that o writes or removes the name that equals the thread's id. An empty entry removes the name,
+	// because the id of a deleted run was forgotten.
 	n, named := o.Names[event.RunID(id)]
 	forgotten := named && n == NameEntry{}
 	switch key := threadIDKey(id); {
-	// No run's name stands for the thread: it is new and the overlay has no run with its id, or that run's id was just
-	// forgotten.
+	// The thread has runs and needs a key of its own: it is new and o has no name for it, or its name was just removed.
 	case t.Live > 0 && (t.Was == 0 && !named || forgotten):
 		w.Put(key, nil)
+	// The thread has lost its last run.
 	case t.Was != 0 && t.Live == 0:
 		w.del(key)
 	}
@@ -42,7 +44,8 @@ func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
 func threadIDKey(id event.ThreadID) []byte { return append([]byte{KeyThreadID}, id...) }
 
 // IndexThreads continues to build the index, if it is not complete: for a state from before the index existed, and after
-// a restore. The parameter most limits the keys that it reads. Threads that are created in the meantime are added by their flush.
+// a restore. The parameter most limits the keys that it reads. did is false if the index was complete already. Threads that
+// are created in the meantime are added by their flush.
 func (s *Store) IndexThreads(most int) (did bool, err error) {
 	if s.threadIDs.whole {
 		return false, nil
@@ -56,7 +59,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 			p.from = append(key, 0)
 			seen++
 			if len(key) != len(ThreadHeadKey(Fingerprint{})) {
-				return seen < most, nil // a position in the thread
+				return seen < most, nil // no head, but the entry of one of the thread's runs, which has the same prefix
 			}
 			t, err := decodeThread(value)
 			if err == nil && t.Live > 0 {
@@ -68,6 +71,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 			return err
 		}
 		p.whole = seen < most
+		// The mark has the number of the last flush, to detect flushes of older versions: see index_progress.go.
 		w.Put(threadIDsMark, p.encode(s.Flushes))
 		return w.Err
 	})
@@ -129,6 +133,7 @@ func FindThread(txn *badger.Txn, thread Fingerprint) (t ThreadHead, found bool, 
 	if err != nil {
 		return t, false, fmt.Errorf("read %q: %w", key, err)
 	}
+	// A value is stored "sealed", with a checksum. Unseal checks and removes that.
 	sealed, err := badgerdb.Sealed(txn, item)
 	if err != nil {
 		return t, false, fmt.Errorf("read %q: %w", key, err)

@@ -49,7 +49,7 @@ func (e *Unauthenticated) Problem() (code string, fields any) { return response.
 // the credential.
 type Forbidden struct {
 	Needs any `json:"needs"` // what is missing: an event.Grant, or "key" if a ticket cannot do this at all
-	// Member names the field of the request that conflicts with the values that a grant fixes, if that is the cause.
+	// A grant can prescribe the values of some fields of a request. If the request has another value, Member names that field.
 	Member string `json:"member,omitempty"`
 	reason string // only with Member
 }
@@ -78,12 +78,13 @@ const needsKey = "key"
 
 var errNeedsKey = &Forbidden{Needs: needsKey}
 
-// lacks returns the error for a caller that would need the verb for what g covers.
+// lacks returns the error for a caller that lacks a permission (verb), such as read, on the run, thread, stream or prefix in g.
 func lacks(g event.Grant, verb event.Verb) error {
 	g.May = []event.Verb{verb}
 	return &Forbidden{Needs: g}
 }
 
+// lacksWhole is for a permission on the whole cluster. The next three are for a permission on one object.
 func lacksWhole(verb event.Verb) error               { return lacks(event.Grant{}, verb) }
 func lacksRun(verb event.Verb, id event.RunID) error { return lacks(event.Grant{Run: id}, verb) }
 func lacksThread(verb event.Verb, id event.ThreadID) error {

@@ -13,15 +13,18 @@ import (
 )
 
 // backup is GET /v1/backup. The backup includes everything that was acknowledged before the request, unless
-// consistency=local. If the backup fails midway, the trailer is missing and the connection is cut.
+// consistency=local. If the backup fails midway, the connection is cut, and the file lacks its trailer with the checksum.
 func (api *API) backup(c *gin.Context) error {
+	// The audit log records each backup, also a successful one.
 	access.Audited(c, "")
 	q := request.NewQuery(c.Request)
+	// The parameter is "local" or "linearizable", which is the default.
 	linearizable := q.OneOf("consistency", "linearizable", "local", "linearizable") == "linearizable"
 	if q.Err != nil {
 		return q.Err
 	}
 	if linearizable {
+		// Wait until this node has applied all acknowledged writes.
 		if err := api.State.Freshen(c.Request.Context()); err != nil {
 			return err
 		}

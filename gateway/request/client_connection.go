@@ -12,13 +12,15 @@ import (
 	"github.com/runlog/runlog/internal/socket"
 )
 
-// Listener returns a listener for the server, so that [AnswersSoon] has an effect on the connections of l. If they use TLS,
-// their handshake must have ended. Connections with HTTP/2 stay as they are.
+// This file is a cheaper way to notice that a client has disconnected.
 //
 // While a handler runs, net/http waits in another goroutine for one byte of the connection, to notice that the client has
 // left. For appends, this goroutine costs a tenth of the node's processor time, and the response usually comes first. So for
-// a handler that calls [AnswersSoon], these connections end that read at once. Instead, a timer checks the socket if the
-// request takes longer.
+// a handler that calls [AnswersSoon], the connections of this file end that read at once. Instead, a timer checks the socket if
+// the request takes longer.
+
+// Listener returns a listener for the server, so that [AnswersSoon] has an effect on the connections of l. If they use TLS,
+// their handshake must have ended. Connections with HTTP/2 stay as they are.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -67,7 +69,8 @@ func (c *tlsConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Write implements net.Conn with [socket.Write]. tlsConn needs no such method, because the connection below TLS does the same.
+// Write implements net.Conn with [socket.Write], which bounds the kernel's memory for large responses. tlsConn needs no such
+// method, because the connection below TLS does the same.
 func (c *plainConn) Write(b []byte) (int, error) { return socket.Write(c.TCPConn, b) }
 
 // NetConn returns the connection itself.

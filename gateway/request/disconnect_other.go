@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// detectsTLSClose is false, because hasLeft does not work for clients with TLS, which send a closing alert before they leave.
+// detectsTLSClose says whether hasLeft works for clients with TLS. Here it does not: such a client sends a closing alert before
+// it leaves, and hasLeft takes these unread bytes for a sign that the client is still there.
 const detectsTLSClose = false
 
 // hasLeft reports whether the client has closed the connection and nothing is left to read.

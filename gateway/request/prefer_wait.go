@@ -10,9 +10,9 @@ import (
 	"github.com/runlog/runlog/internal/remotewait"
 )
 
-// LimitDetours follows the header "Prefer: wait=N" (RFC 7240), with which a client says that it waits N seconds for the
-// response. A detour, which is a wait for the archive, then ends a little earlier, so that the client learns the cause. So
-// does a long poll. As the RFC requires, a preference that is not understood is ignored.
+// LimitDetours applies the header "Prefer: wait=N" (RFC 7240), with which a client says that it waits N seconds for the response.
+// The request's waits for the archive ("detours") and its long polls then end a little before that time. So the client gets a
+// response with the cause, instead of its own timeout. As the RFC requires, a preference that is not understood is ignored.
 func LimitDetours(c *gin.Context) {
 	for value := range prefer.Values(c.Request.Header, "wait") {
 		if seconds, err := strconv.ParseUint(value, 10, 16); err == nil && seconds > 0 {

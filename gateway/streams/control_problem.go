@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// controlError is an error of the control routes. They use the protocol's own form and codes. Package response
-// has the table of all other errors.
+// controlError is an error of the control routes below /v1/stream/__ds/, which manage subscriptions. They use the form and the
+// codes of the Durable Streams protocol. Package response has the table of all other errors.
 type controlError struct {
 	code    string // one of controlStatuses
 	message string

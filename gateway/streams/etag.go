@@ -17,9 +17,9 @@ import (
 
 // This file makes the ETags of streams, and turns the ETags in If-Match and If-None-Match into the condition of a write.
 //
-// An ETag has the form "ERA.GENERATION:CLUSTERSTART:END:c". ERA is the time of the last restore, if there was one.
-// GENERATION tells apart streams that had the same name one after the other. CLUSTER is a hash of the cluster's id. START
-// and END are the offsets of the response. ":c" is there only if the stream is closed.
+// An ETag has the form "<era>.<generation>:<cluster><start>:<end>:c". The era is the time of the last restore, if there was one.
+// The generation tells apart streams that had the same name one after the other. The cluster is a hash of the cluster's id, in 20
+// digits. start and end are the offsets of the response. ":c" is there only if the stream is closed.
 
 // etags writes and reads the ETags of streams.
 type etags struct {
@@ -77,6 +77,7 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 		}
 		api.knowsEra.Store(true)
 	}
+	// A runStream is a run that is served as the stream runs/<id>. A plainStream is an ordinary stream of Durable Streams.
 	var condition event.Condition
 	switch s := s.(type) {
 	case plainStream:

@@ -25,11 +25,14 @@ func (api *API) getSteps(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
+	// Wait until this node's state is as fresh as the request demands.
 	if err := api.State.Settle(c.Request.Context(), id, fresh); err != nil {
 		return err
 	}
+	// AnswerStepRecords calls the function within the node's memory budget, and sends the JSON that it returns.
 	return api.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) ([]byte, error) {
 		run := steppedRun{ctx: ctx, reader: api.Reader}
+		// If the run is not found, this node can be behind. Prove then catches up, and reads again.
 		err := api.State.Prove(ctx, func() (err error) {
 			run.Run, err = api.Reader.RunHead(ctx, id)
 			return err
@@ -73,7 +76,7 @@ func (r steppedRun) tree(pageBytes int) (event.StepTree, error) {
 
 // Event returns the event at an offset, or nil if there is none.
 func (r steppedRun) Event(at event.Offset) ([]byte, error) {
-	page, err := r.reader.Records(r.ctx, r.RunID, at, 1, 1)
+	page, err := r.reader.Records(r.ctx, r.RunID, at, 1, 1) // the smallest limits for events and bytes give one record
 	if err != nil || len(page.Records) == 0 {
 		return nil, err
 	}

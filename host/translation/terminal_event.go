@@ -11,7 +11,9 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-// This file builds the events that end a run: RUN_FINISHED and RUN_ERROR. It also has the mark acp.handed.
+// This file builds the events that end a run: RUN_FINISHED and RUN_ERROR. It also has the mark acp.handed. A [Scribe] translates
+// the ACP updates of one run into AG-UI events. Its method Close ends what is open. Interrupt also gives each unfinished tool
+// call a result that says so.
 
 // Finish ends the run with the agent's response to session/prompt.
 func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event.Event {
@@ -38,7 +40,8 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 	default:
 		out = s.Close()
 	}
-	for _, c := range slices.Clone(s.waiting) { // without a result, an AG-UI client would wait for it
+	// Give a result to each tool call that still has none. Otherwise an AG-UI client would wait for it.
+	for _, c := range slices.Clone(s.waiting) {
 		out = append(out, s.result(c, nil))
 	}
 	if !absent(response) {
@@ -102,7 +105,7 @@ func WholeRun(thread event.ThreadID, run, parent event.RunID, input json.RawMess
 const handedName = "acp.handed"
 
 // Handed returns the mark that the agent is about to get the run's input. If the mark is missing, the input
-// can be sent again.
+// can be sent again. native is the agent's own id of the session.
 func Handed(native string) event.Event {
 	return event.Event{Raw: object("type", "CUSTOM", "name", handedName, "value", object("session", native))}
 }

@@ -36,7 +36,7 @@ func (r *release) notices(ctx context.Context, platforms []platform) ([]byte, er
 	if err := r.addPageLibraries(libraries); err != nil {
 		return nil, err
 	}
-	users := map[string][]string{} // by text
+	users := map[string][]string{} // for each text, the names of the libraries that have it
 	for _, l := range libraries {
 		if len(l.texts) == 0 {
 			return nil, fmt.Errorf("%s has no licence", l.name)
@@ -112,7 +112,8 @@ func (r *release) addLibraries(ctx context.Context, p platform, libraries map[st
 	}
 }
 
-// addPageLibraries adds the npm packages of the web page, which the binary embeds.
+// addPageLibraries adds the npm packages of the web UI, which the binary embeds. conformance/page/vendor.js copies them from npm
+// to ui/libraries, so the lock file in conformance/page has their versions.
 func (r *release) addPageLibraries(libraries map[string]*library) error {
 	text, err := os.ReadFile(filepath.Join(r.Source, "conformance", "page", "package-lock.json"))
 	if err != nil {

@@ -52,14 +52,16 @@ type record struct {
 	resultOffset event.Offset
 	// callInRun says that the step is a tool, and that this run had itself made the tool call.
 	callInRun bool
-	// undone says that the record is left out, so that its step runs again, if the later run has the same decision on the interrupt. See
-	// [journal.markUndone].
+	// undone says that a later run leaves this record out, so that the step runs again. An example is a failure that the program
+	// has not handled: see [journal.markUndone]. If both runs resume an interrupt, this holds only if their decisions are the
+	// same.
 	undone bool
-	// isFinal says that the failure came after the step's own function had returned; see [event.CodeResultNotStored].
+	// isFinal says that the step's function had succeeded, but its result could not be stored ([event.CodeResultNotStored]). The
+	// function has had its effect, so the step never runs again.
 	isFinal bool
 }
 
-// parseRecord returns nil if content has no known form.
+// parseRecord returns nil if content has no known form. It also does for a "retry" record, which the callers handle themselves.
 func parseRecord(content []byte, at event.Offset) *record {
 	for _, k := range []recordKind{begin, success, cancel} {
 		name := textOf(content, k.nameField())
@@ -73,11 +75,14 @@ func parseRecord(content []byte, at event.Offset) *record {
 			r.kind = interruption
 		case scan.IsString(scan.Member(content, "error")):
 			r.kind = failure
+			// With the field "by" or "runId", the code was only passed on from an inner step or from a child run.
 			r.isFinal = textOf(content, "code") == event.CodeResultNotStored && len(causeNamesOf(content)) == 0 && textOf(content, "runId") == ""
+		// A success of a tool. Its result is in the event directly before the record.
 		case textOf(content, "result") != "":
 			r.referredEvents = min(1, at)
+		// Any other success. "emitted" counts the events directly before the record that belong to the step.
 		default:
-			emitted, _ := strconv.ParseUint(string(scan.Member(content, "emitted")), 10, 64) // otherwise there are none
+			emitted, _ := strconv.ParseUint(string(scan.Member(content, "emitted")), 10, 64) // 0 if the field is missing
 			r.referredEvents = min(event.Offset(emitted), at)
 		}
 		return r

@@ -10,6 +10,10 @@ import (
 // evidence: what one function has done after the ends of its steps. handled_failures.go draws the conclusions.
 //
 // A "call" is the call of a step. An outcome is a step's result or failure. A "timeout" is a sleep that has come to its time.
+// A [moment] is a point in the function's history. It has a position among the run's step records, and the number of outcomes
+// that the function had got by then (results).
+//
+// ByCause and ByCancel in the retry's note switch on newer rules. Retries that older versions have created lack them.
 
 // scopeProgress is what the function of a scope has done after the ends of its steps.
 type scopeProgress struct {
@@ -23,7 +27,8 @@ type scopeProgress struct {
 	followedByCancel map[*stepCall]bool // another step was cancelled directly after the outcome of this one, or has lost to it
 	ranInParallel    map[*stepCall]bool // this step has overlapped with another one
 
-	// Steps began together if the function had got the same number of results at their calls. That number is the key.
+	// The end of the first timeout among the steps that began together. Steps began together if the function had got the same
+	// number of outcomes at their calls. That number is the key.
 	firstTimeouts map[int]moment
 	// The sorted positions of the timeouts after which a call came directly.
 	timeoutsBeforeCalls []int
@@ -36,9 +41,12 @@ func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgre
 		followedByCall: map[*stepCall]bool{}, followedByCancel: map[*stepCall]bool{}, firstTimeouts: map[int]moment{},
 	}
 	for _, step := range s.calls {
+		// hasFinishedStep says that this step, or one inside it, has finished.
 		if step.hasFinishedStep && !p.isCalledAfterFailure(step) {
 			p.lastFinishedCall = p.lastFinishedCall.orLater(step.called)
 		}
+		// Two kinds of calls show no progress: those that an earlier retry has made optional, so that the program need not repeat
+		// them, and those after the function had thrown.
 		if step.isRequired && !step.afterThrow {
 			p.lastCall = p.lastCall.orLater(step.called)
 			p.followedByCall[s.outcomeBefore(step.called)] = true
@@ -75,7 +83,7 @@ func (p *scopeProgress) hasReactedTo(step *stepCall) bool {
 	return p.note.ByCancel && (p.followedByCall[step] || p.followedByCancel[step])
 }
 
-// overlapping returns the steps that were open together with another one. Waits for a time do not count.
+// overlapping returns the steps that were open together with another one. Waits for a time and optional steps do not count.
 func (s *scope) overlapping() map[*stepCall]bool {
 	calls := slices.DeleteFunc(slices.Clone(s.calls), func(c *stepCall) bool { return !c.isRequired || c.isWait })
 	slices.SortFunc(calls, func(a, b *stepCall) int { return a.called.position - b.called.position })
@@ -85,6 +93,7 @@ func (s *scope) overlapping() map[*stepCall]bool {
 		if longest != nil && longest.isOpenAt(c.called) {
 			overlaps[longest], overlaps[c] = true, true
 		}
+		// c ends later than longest. A step that is still open ends last of all.
 		if longest == nil || !longest.isOpen() && c.isOpenAt(longest.ended) {
 			longest = c
 		}

@@ -27,7 +27,7 @@ type step struct {
 	attempts    []*attempt
 }
 
-// attempt is one execution of a step.
+// attempt is one execution of a step. Its output and instructions are kept only if the trace is to include texts.
 type attempt struct {
 	id, parent   traceparent.SpanID
 	host         hostEpoch
@@ -35,8 +35,8 @@ type attempt struct {
 	start, end   event.Time
 	isTimedWait  bool   // it began as a wait with a time
 	outcome      []byte // the content of the record that has ended it, or nil
-	output       []part // the messages and calls that it has written, if texts are wanted
-	instructions string // the instructions of a model, if texts are wanted
+	output       []part // the messages and calls that it has written
+	instructions string // the instructions of a model
 }
 
 // addStepRecord reads a step record. content is its field "event".
@@ -140,8 +140,8 @@ func (b *Builder) endAttempt(r event.Record, name string, content []byte) {
 	var a *attempt
 	if s := b.steps.named[name]; s != nil {
 		a = s.newest()
-	} else if b.room > 0 {
-		a = b.beginAttempt(r, name) // it has begun in the run that this one retries
+	} else if b.room > 0 { // the limit of spans is not reached
+		a = b.beginAttempt(r, name) // the step has no "begin" here: it has begun in the run that this one retries
 	}
 	if a == nil || a.outcome != nil {
 		return
@@ -158,7 +158,8 @@ func (b *Builder) appendSteps(spans []Span) []Span {
 		for n := range s.attempts {
 			spans = append(spans, b.attemptSpan(s, n))
 		}
-		// If the step around it has run again, each attempt stays below the one that has called it.
+		// Several attempts get one span around them, but only if they have the same parent. They do not if the enclosing step has
+		// run again. Each attempt then stays below the attempt that has called it.
 		attempts := spans[first:]
 		if last := attempts[len(attempts)-1]; len(attempts) > 1 && last.Parent == attempts[0].Parent {
 			whole := Span{ID: b.partID("step " + s.name), Parent: last.Parent, Name: "attempts of " + last.Name, Start: attempts[0].Start, End: last.End, Failed: last.Failed}
@@ -220,6 +221,7 @@ func (b *Builder) setOutcome(s *Span, st *step, n int) string {
 		s.fail(cmp.Or(code, "interrupted"))
 		return "interrupted"
 	case failure != nil:
+		// "_OTHER" is OpenTelemetry's value for an error of unknown type.
 		s.fail(cmp.Or(code, textIn(cause, "code"), textIn(cause, "name"), "_OTHER"))
 		b.texts.setMessage(s, textOf(failure))
 		return "failed"

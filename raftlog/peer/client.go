@@ -75,8 +75,8 @@ type conn struct {
 	ended  atomic.Bool // the next call needs a new connection
 }
 
-// Read implements net.Conn. It never returns io.EOF, because rpc could then end the calls that it has sent with
-// [rpc.ErrShutdown]. So rpc returns ErrShutdown only for a call that it has not sent, and [Client.Call] relies on that.
+// Read implements net.Conn. [Client.Call] takes [rpc.ErrShutdown] to mean that a call was not sent. But after io.EOF, rpc can
+// also end the calls that it has sent with that error. So Read returns io.ErrUnexpectedEOF instead of io.EOF.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if err != nil {

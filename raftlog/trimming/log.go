@@ -16,7 +16,7 @@ import (
 // may never have been committed, and as a leader, the node would send them to others.
 type Log struct {
 	raft.LogStore
-	released chan struct{}
+	released chan struct{} // see [Log.Released]
 	// replaced is the last index of a log that was removed completely, until the next entry is stored. 0: none.
 	replaced atomic.Uint64
 
@@ -79,8 +79,8 @@ func (l *Log) release(index uint64) {
 // Released gets a signal when there is something for [Log.Trim].
 func (l *Log) Released() <-chan struct{} { return l.released }
 
-// Trim removes the released entries before the index that needed returns. It calls needed only if there are released
-// entries. It reports whether none are left.
+// Trim removes released entries. needed returns the first index that must stay, for example for a follower. Trim calls it only if
+// there are released entries. done says that no released entry is left.
 func (l *Log) Trim(needed func() uint64) (done bool) {
 	l.mu.Lock()
 	idle := l.upTo == 0

@@ -8,7 +8,7 @@ import (
 // An agent in a crash test reports its effects, such as payments. This file counts them, and explains why one has happened
 // twice. A trial is one execution of the agent, and its history has the effects, the crash, and the steps that were open then.
 
-// effect is one call of an [Effect].
+// effect is one call of an [Effect]. line is the location of that call in the user's program, such as " (agent.go:12)".
 type effect struct {
 	name, key string
 	host      *host
@@ -35,7 +35,7 @@ func (es effects) keys() (keys []string) {
 	return keys
 }
 
-// line returns that of the last effect.
+// line returns the location of the last effect in the user's program.
 func (es effects) line() line {
 	if len(es) == 0 {
 		return ""
@@ -46,26 +46,26 @@ func (es effects) line() line {
 // explainRepeat explains why the new host has repeated an effect of the dead one. The advice is empty if it has not.
 func (h history) explainRepeat(name string) (_ line, advice string) {
 	es := h.effects.named(name)
-	for _, first := range slices.Backward(es) {
+	for _, original := range slices.Backward(es) {
 		// A repeat is from the same line on another host, and no shared key makes it harmless.
 		repeats := func(later effect) bool {
-			return later.host != first.host && later.line == first.line && (first.key == "" || later.key != first.key)
+			return later.host != original.host && later.line == original.line && (original.key == "" || later.key != original.key)
 		}
 		// Only an effect of the first host, which has died, can have been repeated.
-		if first.host != es[0].host || !slices.ContainsFunc(es, repeats) {
+		if original.host != es[0].host || !slices.ContainsFunc(es, repeats) {
 			continue
 		}
-		if len(first.during) == 0 {
-			return first.line, "It is outside steps, so each host repeats it. Put it into a step."
+		if len(original.during) == 0 {
+			return original.line, "It is outside steps, so each host repeats it. Put it into a step."
 		}
-		step := h.culprit(first.during)
+		step := h.culprit(original.during)
 		switch {
 		case step == "":
 			// The crash has cut off none of these steps, so this effect explains nothing.
-		case first.key == "":
-			return first.line, fmt.Sprintf("It has no key, so the step %s repeats it. Pass the step's Key, or use steps.NoRepeat.", step)
+		case original.key == "":
+			return original.line, fmt.Sprintf("It has no key, so the step %s repeats it. Pass the step's Key, or use steps.NoRepeat.", step)
 		default:
-			return first.line, fmt.Sprintf("Its key changes when the step %s runs again. Use the step's Key.", step)
+			return original.line, fmt.Sprintf("Its key changes when the step %s runs again. Use the step's Key.", step)
 		}
 	}
 	return es.line(), ""
@@ -84,5 +84,5 @@ func (h history) culprit(during []*call) (name string) {
 	return name
 }
 
-// interrupts reports whether the crash has cut off this step, and it must not run again.
+// interrupts reports whether the crash has cut off a step with steps.NoRepeat (Once). Such a step does not run again.
 func (h history) interrupts(c *call) bool { return c.Once && slices.Contains(h.cutOff, c) }

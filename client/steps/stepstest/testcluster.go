@@ -107,8 +107,8 @@ func startNode(binary string) (url string, end func(), err error) {
 	return "", nil, fmt.Errorf("`%s dev --temporary` has not become ready. It needs a version of runlog with that flag.\n%s", binary, &problems)
 }
 
-// Serve runs [steps.Host.Serve] in the background, until the cluster stops or the result is called. That function releases
-// the runs of the host, and waits for its end. Warnings go to the output of the test, unless the host has a Logger.
+// Serve runs [steps.Host.Serve] in the background, until the cluster stops or stop is called. stop releases the runs of the
+// host, and waits for its end. Warnings go to the output of the test, unless the host has a Logger.
 func (c *Cluster) Serve(h steps.Host, agent steps.Agent) (stop func()) {
 	ctx, cancel := context.WithCancel(c.life)
 	h.Logger = cmp.Or(h.Logger, c.logger())
@@ -132,8 +132,8 @@ func (c *Cluster) logger() *slog.Logger { return slog.New(slog.NewTextHandler(c.
 // Call it from the goroutine of the test.
 //
 // Sleeps, delays between attempts, start times, schedules, timeouts of runs and calls, and the expiry of interrupts become due.
-// That includes the waits that a host keeps. Leases, takeover windows, [steps.WithTimeout] and the deadlines of contexts use
-// the real time.
+// That includes the waits during which a host keeps its run. Leases, takeover windows, [steps.WithTimeout] and the deadlines of
+// contexts use the real time.
 //
 // The time moves in one jump. A sleep that begins after it needs another skip.
 func (c *Cluster) Skip(d time.Duration) {
@@ -150,7 +150,7 @@ func (c *Cluster) skip(d time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(c.life, nodeWithin)
 	defer cancel()
-	body := fmt.Sprintf(`{"ms":%d}`, (d + time.Millisecond - 1).Milliseconds())
+	body := fmt.Sprintf(`{"ms":%d}`, (d + time.Millisecond - 1).Milliseconds()) // rounded up
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.URL+"/v1/test/skip", strings.NewReader(body))
 	if err != nil {
 		return err

@@ -2,8 +2,9 @@ package project
 
 import "sync"
 
-// cacheLock is a lock whose holder can make the waiters give up. The holder does so before it waits for the archive or for
-// memory. Otherwise the waiting times of all readers in the queue would add up. The zero value is unlocked.
+// cacheLock guards one transcript in the cache. Its holder can make the waiters give up, and each of them then computes a
+// transcript of its own. The holder does so before it waits for the archive or for memory. Otherwise the waiting times of all
+// readers in the queue would add up. The zero value is unlocked.
 type cacheLock struct {
 	mu      sync.Mutex
 	held    bool

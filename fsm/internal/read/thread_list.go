@@ -106,6 +106,8 @@ var (
 // gather collects the page. It reads up to most threads from Badger, without the state's lock, and reports whether
 // they were enough. If no flush ends before it reads from memory, both parts are from the same moment.
 func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (enough bool, err error) {
+	// The view is Badger's content as of the last flush, and s.Latest is the newest view. s.Lookup calls its function under the
+	// state's lock.
 	var view *stored.View
 	if err := s.Lookup(func() error { view = s.View(); return nil }); err != nil {
 		return false, err
@@ -146,7 +148,7 @@ func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (en
 	return true, l.summarize(view.Txn, threads)
 }
 
-// inOrder sorts threads for the list. An open thread can be there twice.
+// inOrder sorts threads for the list. It also removes duplicates, because openByIDs can add a thread twice.
 func inOrder(threads []listedThread) []listedThread {
 	slices.SortFunc(threads, func(a, b listedThread) int { return a.at.Compare(b.at) })
 	return slices.CompactFunc(threads, func(a, b listedThread) bool { return a.at == b.at })
@@ -214,9 +216,10 @@ func (l *threadLister) findIDs(view *stored.View, onlyRoots bool) (err error) {
 // lookUp returns all threads in Badger that the list wants, in its order.
 func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.View) (threads []listedThread, err error) {
 	heads := make(map[event.ThreadID]stored.ThreadHead, len(l.ids))
-	// If the heads are few enough, they are taken from the cache and added to it, so that the next page finds them in memory.
-	keep := len(l.ids) <= state.CachedThreads/4
-	if keep {
+	// If the heads fill at most a quarter of the cache, they are taken from it and added to it, so that the next page finds them
+	// in memory.
+	useCache := len(l.ids) <= state.CachedThreads/4
+	if useCache {
 		err = s.Lookup(func() error {
 			for _, id := range l.ids {
 				if head, ok := s.Cache.Threads.Get(stored.FingerprintOf(id)); ok {
@@ -246,7 +249,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 			threads = append(threads, listedThread{at: at, id: id, runs: head.Live})
 		}
 	}
-	if err == nil && keep {
+	if err == nil && useCache {
 		err = s.Lookup(func() error {
 			for id, head := range read {
 				if s.Latest == view { // otherwise it can be older than what a flush has put into the cache

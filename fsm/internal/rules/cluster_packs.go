@@ -20,7 +20,7 @@ import (
 func writableArchive(tx *transaction) *stored.Archive {
 	if tx.changes.Archive == nil {
 		tx.changes.Archive = clonePointer(tx.state.Archive)
-		tx.changes.Grow(2 << 10)
+		tx.changes.Grow(2 << 10) // about the bytes that this adds to the next flush
 		tx.state.Archive = tx.changes.Archive
 	}
 	return tx.changes.Archive
@@ -81,11 +81,12 @@ func changePack(tx *transaction, id event.PackID, change func(*stored.Pack)) err
 	}
 	change(p)
 	tx.changes.SetPack(p)
+	// Add the change to the state hash.
 	tx.effect(id.Term, id.Number, p.Runs, uint64(p.StaleSince))
 	return nil
 }
 
-// outdatePack marks a pack for rewriting.
+// outdatePack marks a pack for rewriting. StaleSince is the time from which its content is outdated, or 0.
 func outdatePack(tx *transaction, id event.PackID) error {
 	return changePack(tx, id, func(p *stored.Pack) {
 		if p.StaleSince == 0 {
@@ -110,6 +111,7 @@ func leavePack(tx *transaction, id event.PackID) error {
 		a.Packs--
 		a.Bytes -= p.Size
 		a.RetiredPacks++
+		// An inherited pack was written by the cluster from which this one was restored.
 		if id.Cluster != tx.changes.Meta.ClusterID {
 			a.InheritedPacks--
 		}
@@ -178,7 +180,8 @@ func eraseForkedRun(tx *transaction, sid stored.StreamID) error {
 	return removePointer(tx, p)
 }
 
-// removePointer overwrites a pointer, because nothing may rely on Badger's deletes. The sweep removes its key.
+// removePointer overwrites a pointer with an empty value, because Badger can bring a deleted key back. The sweep, which cleans up
+// after deleted runs in the background, removes the key later.
 func removePointer(tx *transaction, p *stored.Pointer) error {
 	tx.changes.SetPair(stored.LogKey(stored.KeyPointer, stored.StreamID(p.SID)), nil)
 	return leavePack(tx, p.Pack)

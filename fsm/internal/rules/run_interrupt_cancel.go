@@ -12,6 +12,7 @@ import (
 // decisions.
 //
 // Normally an interrupt opens again if the run that resumed it does not succeed. In stored names, a "question" is an interrupt,
+// Stays marks an interrupt that must not open again.
 // AskedBy is the run that raised it, and Answered the run that resumed it. Asks is true for a child run with a pending interrupt.
 
 // cancelWithQuestions cancels a run together with its pending interrupts. It starts no run, so no agent can mistake the
@@ -24,15 +25,17 @@ func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.R
 	switch closed, err := closeForGood(tx, r); {
 	case err != nil:
 		return event.Result{}, err
-	// An open run gets an ordinary cancel. For an ended run without a pending interrupt, that cancel is refused.
+	// If the run is open, go on as for an ordinary cancel. Do the same if it has ended without a pending interrupt: there is
+	// nothing to cancel then, and cancelRun returns the refusal.
 	case !r.Ended() || !closed:
 		return cancelRun(tx, (*event.CancelRun)(c))
-	case r.Asks(): // its caller must not wait for a decision that cannot come
+	case r.Asks(): // r is a child, and its caller must not wait for a decision that cannot come
 		if err := closeInterrupts(tx, r, event.StopCaller); err != nil {
 			return event.Result{}, err
 		}
 	}
-	// The run had ended with interrupts, which are cancelled now. Its children can still be live, so stop them, too.
+	// The run had ended with interrupts, which are cancelled now. Its children can still be live, so stop them, too. They belong
+	// to its work: the whole chain of runs that resume or retry each other.
 	tx.touchRun(r)
 	if err := stopCalls(tx, r.Thread, r.Work(), event.StopCaller, c.WithinMs); err != nil {
 		return event.Result{}, err
@@ -77,7 +80,8 @@ func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
 
 // replacesInterruptedRun reports whether r is an edit: it has cancelled the interrupt i, and branches off before the interrupted
 // run. For example, a user rewrites the message that led to a tool call. Nobody may approve that call any more, so the interrupt
-// must not open again. The interrupt of a child still must, because its call can only go on with it.
+// must not open again. The interrupt of a child run must open again even then, because the caller waits for the child, and the
+// child can go on only with a decision.
 func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	switch {
 	case tx.level < event.LevelConversations, i.Status != event.InterruptCancelled:
@@ -85,12 +89,14 @@ func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt)
 	// r begins no branch, or is a child.
 	case r.Parent == "", r.Dispatch.OrZero().Caller != "":
 		return false, nil
-	case r.Parent == r.ID: // its branch has no earlier run
+	case r.Parent == r.ID: // a run that is its own parent begins a new branch, before all earlier runs
 		return true, nil
 	}
-	parent, gone, err := existingRun(tx, r.Parent)
-	if gone != nil || err != nil { // the age of a deleted parent is unknown, and a closed interrupt is the safe side
-		return errors.Is(gone, event.ErrRunDeleted), err
+	parent, refusal, err := existingRun(tx, r.Parent)
+	// If the parent is deleted, nobody can tell whether it was older than the interrupted run. Then it is safer to keep the
+	// interrupt closed.
+	if refusal != nil || err != nil {
+		return errors.Is(refusal, event.ErrRunDeleted), err
 	}
 	return parent.Thread == r.Thread && createdBefore(parent.SID, i.AskedBy), nil
 }

@@ -17,6 +17,8 @@ import (
 // the run that resumed it, and a "place" is a position in the thread. The overlay holds the changes that are not on disk yet.
 // An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers). In a thread's head, Live is the number of its
 // runs, and Next the position of the next one.
+//
+// A child is a run that a step of another run, its caller, has started and can wait for. That relation is a "call".
 
 // writableThread returns the active overlay's copy of a thread's head, which can be changed.
 func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, error) {
@@ -69,7 +71,8 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	if t.Live--; t.Live == 0 {
 		t.ID, t.Metadata = "", ""
 	}
-	// A purged run leaves its tail, so that a reader of the thread learns whether it has missed events.
+	// If retention has purged the run, its position keeps the run's tail (the number of its events). So a reader of the thread
+	// learns whether it has missed events.
 	left := stored.Placed{}
 	if purged {
 		left = stored.Placed{Purged: true, Tail: r.Tail}
@@ -97,7 +100,8 @@ func newestRuns(tx *transaction, t *stored.ThreadHead, most uint64) ([]stored.St
 const needsDecision = `answers a question that expects an approval, so its payload must be {"approved":true} or {"approved":false}`
 
 // checkDecisions refuses events that resume an interrupt which is not pending: no run of the thread raised it, or it already
-// has a decision, or it is resumed twice. It also checks the interrupt's terms. A retry may repeat a decision that came in time.
+// has a decision, or it is resumed twice. It also checks the interrupt's terms: until when, by whom and how it can be resumed. A
+// retry may repeat a decision that came in time. sender is the credential of the request, or nil without access control.
 func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
 	thread := r.Thread
 	var all map[stored.Fingerprint]*stored.Interrupt
@@ -139,7 +143,7 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 // checkResumable refuses a decision on the interrupt i if that is not pending, has expired, or needs another credential. started is
 // the event with the decision.
 func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt, resume event.Answer, sender *event.Sender) (event.Refusal, error) {
-	again, err := repeatsDecision(tx, r, started, i)
+	mayRepeat, err := repeatsDecision(tx, r, started, i)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +152,7 @@ func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.In
 	case err != nil:
 		return nil, err
 	// The interrupt already has a decision, and r is no retry that may repeat it.
-	case i.Status != event.InterruptPending && !again:
+	case i.Status != event.InterruptPending && !mayRepeat:
 		return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
 	// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
 	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.AnswerHasPayload(started, i.ID)):
@@ -169,6 +173,7 @@ func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event
 		return true, nil
 	}
 	interrupted, err := tx.state.RunOf(i.AskedBy)
+	// Unanswered says that the run is a child whose call has failed, because no decision came in time.
 	return err == nil && interrupted.Unanswered(), err
 }
 
@@ -178,7 +183,7 @@ func repeatsDecision(tx *transaction, r *stored.Run, started []byte, i *stored.I
 		return false, nil
 	}
 	switch {
-	// No run has decided. The retry may decide if a timeout or an expiry has closed the interrupt of a child.
+	// No run has decided. The retry may decide only if the interrupted run is a child that got no decision in time (Unanswered).
 	case i.Answerer == "":
 		interrupted, err := tx.state.RunOf(i.AskedBy)
 		return err == nil && interrupted.Unanswered(), err
@@ -215,7 +220,9 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 		}
 		for _, resume := range d.Answers {
 			i := *all[stored.FingerprintOf(resume.InterruptID)]
-			if r.Answers++; i.Answered != (stored.StreamID{}) { // a retry repeats a decision that has stayed
+			// Count the decision for the run. If the interrupt has one already, r is a retry that repeats it, and nothing else
+			// changes.
+			if r.Answers++; i.Answered != (stored.StreamID{}) {
 				continue
 			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
@@ -228,6 +235,7 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 				i.Status = event.InterruptCancelled
 			}
 			setInterrupt(tx, t, r.Thread, all, i)
+			// If the interrupted run is a child, r takes its place in the call.
 			if err := continueCall(tx, r, i.AskedBy); err != nil {
 				return err
 			}
@@ -239,13 +247,14 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 		// Record the interrupts that the event raises. Each replaces an older one with the same id.
 		for index, id := range d.Asked {
 			replaced := all[stored.FingerprintOf(id)]
+			// If the replaced interrupt was the pending one of a child, r takes that child's place in the call.
 			if err := continueCallAfterReplace(tx, r, replaced); err != nil {
 				return err
 			}
 			i := stored.Interrupt{ID: id, Terms: terms[id], Call: calls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
 			i.Terms.ExpectsApproval = i.Terms.ExpectsApproval && tx.level >= event.LevelLifetimes
 			if replaced != nil && tx.level >= event.LevelConversations {
-				carryOver(&i, replaced)
+				carryOver(&i, replaced) // keeps the approval of the older interrupt
 			}
 			setInterrupt(tx, t, r.Thread, all, i)
 		}
@@ -280,8 +289,9 @@ func reopenInterrupts(tx *transaction, r *stored.Run) error {
 		if err != nil {
 			return err
 		}
-		// Stays makes later runs search for what the tool has done. An interrupt that an edit has replaced also stays closed, but
-		// needs that search only if it was approved. Without an approval, the tool has done nothing.
+		// The interrupt stays closed if Stays is set, or if an edit has replaced the interrupted run. Stays also tells later runs
+		// that the tool may have run, so that they look for its step records. After an edit, that is needed only if the call was
+		// approved. Without an approval, the tool has done nothing.
 		i.Stays = i.Stays || r.Dispatch.OrZero().Cleanups > 0 || replaced && i.ApprovedBy != stored.StreamID{}
 		if !i.Stays && !replaced {
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
@@ -295,8 +305,8 @@ func reopenInterrupts(tx *transaction, r *stored.Run) error {
 // again later.
 type interruptsByRun map[stored.StreamID][]stored.Fingerprint
 
-// forgetInterrupts removes the interrupts of a deleted run. Its decisions on other interrupts stay. An entry can
-// delete many runs of a thread, so the interrupts are searched only once.
+// forgetInterrupts removes the interrupts of a deleted run. Its decisions on other interrupts stay. One log entry can delete
+// many runs of a thread. So the thread's interrupts are grouped by run only once, and kept in tx.interruptIndex.
 func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) error {
 	// Only a run with the status waiting has raised interrupts.
 	if t.Interrupts == 0 || r.Status != event.StatusWaiting {
@@ -329,7 +339,8 @@ func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) er
 	return nil
 }
 
-// setInterrupt adds or replaces an interrupt in the overlay and in all, which has the interrupts of the thread.
+// setInterrupt adds or replaces an interrupt in the overlay and in all, which has the interrupts of the thread. The thread's head
+// keeps their number and the XOR of their ids, with which a later read detects a missing one.
 func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID, all map[stored.Fingerprint]*stored.Interrupt, i stored.Interrupt) {
 	id := stored.FingerprintOf(i.ID)
 	if all[id] == nil {
@@ -342,5 +353,6 @@ func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID
 	}
 	tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: id}, &i)
 	tx.effects.Write(i.Encode())
+	// If this is the thread of a child, its call is checked again, because it depends on the child's interrupts.
 	callChanged(tx, thread)
 }

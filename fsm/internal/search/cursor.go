@@ -42,14 +42,14 @@ func parseSearchCursor(text string) (*searchCursor, error) {
 // start returns the stream id after which a page begins. A search goes from the newest run to the oldest, so this id is just
 // above that of the page's first run.
 //
-// It looks for the run of from among the caller's own runs of that millisecond, so an invented cursor says nothing about
-// other runs. If the run was deleted, the page begins with the newest run of that millisecond. Then hits can be repeated,
-// but none is lost.
+// The cursor has no stream id, so start must find the cursor's run again. It looks only among the runs that the caller may read
+// and that started in the cursor's millisecond, so an invented cursor says nothing about other runs. If the run was deleted, the
+// page begins with the newest run of that millisecond. Then hits can be repeated, but none is lost.
 func (s *search) start(ctx context.Context, from *searchCursor) (stored.StreamID, error) {
 	if from == nil {
 		return untilCursor(s.finder.state, s.query.Until)
 	}
-	// The result of untilCursor can be some runs too early. The loop below moves it on to the cursor's millisecond.
+	// untilCursor skips most of the runs that started after the cursor's millisecond. The loop below skips the rest.
 	after, err := untilCursor(s.finder.state, new(from.started+1))
 	if err != nil {
 		return after, err

@@ -10,6 +10,9 @@ import (
 // The id of a deleted run stays in use for some time, and is then forgotten. This file decides which ids can be forgotten, and
 // what an id means afterwards: a run can name a forgotten run, and another run can have that id by now. The caller must hold
 // the state's lock.
+//
+// A fork is a stream that was branched off a run, and still reads its events. A "work" is a run with the runs that resume or
+// retry it, and has the id of its first run. A cycle is a number that tells a new run from a forgotten one with the same id.
 
 // Forgettable reports whether the id of a deleted run can go at the time now. The id stays while a fork reads the run, while
 // the run has an open child, and while a thread with the same id has runs.
@@ -55,7 +58,8 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 // lastTurn returns the newest run of a thread that a host has seen, or nil if that run is deleted.
 func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 	t, err := s.FindThread(thread)
-	// Go back from the newest position, past the runs that are queued, were skipped, or never got a host.
+	// Go back from the newest position, past the runs that never got a host, and those that are queued or were skipped (Unheard).
+	// Give up after maxScannedRuns positions, and return nil.
 	for n := t.Next; n > t.First && t.Next-n <= maxScannedRuns; n-- {
 		if r, err := findAt(s, thread, n-1); r == nil || !IsUnclaimedMessage(r) && !r.Dispatch.Unheard() {
 			return r, err
@@ -64,8 +68,8 @@ func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 	return nil, err
 }
 
-// BeganBefore reports whether the first run of a work is older than another run. A work is a run with the runs that resume
-// or retry it. If its first run is forgotten, it counts as older.
+// BeganBefore reports whether the first run of a work is older than another run. If that first run is forgotten, it counts as
+// older.
 func BeganBefore(s *State, work event.RunID, other stored.StreamID) (bool, error) {
 	began, err := s.FindName(work)
 	if errors.Is(err, event.ErrRunNotFound) {
@@ -93,13 +97,13 @@ func findNamed(s *State, id event.RunID) (*stored.Run, error) {
 	return r, err
 }
 
-// hasForgotten reports whether the cluster has ever forgotten an id. The first time that it does, it leaves cycle 0.
+// hasForgotten reports whether the cluster has ever forgotten an id. The cycle is 0 until it first does.
 func hasForgotten(s *State) bool { return s.Active.Meta.Forgetting.Cycle > 0 }
 
-// MayHaveForgotten reports whether the id of a run that was created after a time can be forgotten by now.
+// MayHaveForgotten reports whether a run that was created after the time since can have been deleted and forgotten by now.
 func MayHaveForgotten(s *State, since event.Time) bool {
 	m := &s.Active.Meta
-	// Forgetting a run that was deleted in the present cycle begins a new cycle. So a cycle must have begun since that time, and
-	// ForgetAfterMs must have passed.
+	// That needs two things. A cycle must have begun since then, because the cluster never forgets a run in the cycle in which it
+	// was deleted: it begins a new one. And ForgetAfterMs, the time for which a deleted id stays in use, must have passed.
 	return hasForgotten(s) && m.Forgetting.CycleBegan >= since && since+event.Time(stored.OrZero(m.Retention.ForgetAfterMs)) <= m.Now
 }

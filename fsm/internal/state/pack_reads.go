@@ -17,8 +17,9 @@ import (
 // PackSource reads packs from the archive. If a pack is missing or too short, the error must wrap
 // [event.ErrArchiveDamaged]. All other errors count as [event.ErrArchiveUnavailable].
 type PackSource interface {
-	// ReadBlock returns the bytes of a block, which are not changed afterwards. It must limit its time, and keep the
-	// blocks that match in a cache: the machine reads the blocks of a thread in parallel first, and then again one by one.
+	// ReadBlock returns the bytes of a block, which are not changed afterwards. It must limit its time. It must also cache each
+	// block that passes [stored.Block.Matches], because the state machine reads the blocks of a thread twice: first in parallel,
+	// and then one by one.
 	ReadBlock(ctx context.Context, b stored.Block) ([]byte, error)
 	// OpenPack reads a whole pack, without the cache.
 	OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, error)
@@ -63,13 +64,13 @@ func (s *State) ReadBlocks(ctx context.Context, st *stored.Store, blocks []store
 	}
 	readers.Wait()
 	// Report damage only if no read has failed for another reason, such as an unavailable bucket.
-	var worst error
+	var reported error
 	for _, err := range errs {
-		if err != nil && (worst == nil || errors.Is(worst, event.ErrArchiveDamaged)) {
-			worst = err
+		if err != nil && (reported == nil || errors.Is(reported, event.ErrArchiveDamaged)) {
+			reported = err
 		}
 	}
-	return contents, worst
+	return contents, reported
 }
 
 // UntilClosing returns a context that ends when st is about to close. The caller calls stop.

@@ -95,6 +95,7 @@ func withUniqueWords(events []event.Event, run int) ([]event.Event, error) {
 // createData creates the data of three nodes with the runs and their index, unless c.Data has them. It computes one state and
 // copies it, which is many times faster than appends to a cluster.
 func (c *searchCmd) createData(ctx context.Context, recorded [][]event.Event) error {
+	// The file mark has the flags with which the data was created. It is written last, so it also shows that the data is whole.
 	mark, want := filepath.Join(c.Data, "recorded-runs"), fmt.Sprintf("--runs %d --thread-runs %d", c.Runs, c.ThreadRuns)
 	if has, err := os.ReadFile(mark); err == nil && string(has) == want {
 		return nil
@@ -128,7 +129,7 @@ func (c *searchCmd) createData(ctx context.Context, recorded [][]event.Event) er
 	return os.WriteFile(mark, []byte(want), 0o600)
 }
 
-// runsPerEntry is how many runs start in the same millisecond.
+// runsPerEntry is how many runs one log entry creates. They all start in the same millisecond, that of the entry.
 const runsPerEntry = 10
 
 // writeState writes a state with the runs and their index, and returns its last log index.
@@ -138,6 +139,7 @@ func (c *searchCmd) writeState(ctx context.Context, dir string, recorded [][]eve
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, state.Close()) }()
+	// Go back one millisecond for each run, so that no run starts in the future.
 	began := event.Time(time.Now().UnixMilli() - int64(c.Runs))
 	commands := []event.Command{event.LeaderStart{Term: 1, ClusterID: datadir.NewID()}, event.RaiseLevel{Level: event.LevelCurrent}}
 	for i := 0; i < c.Runs && ctx.Err() == nil; i++ {
@@ -160,7 +162,8 @@ func (c *searchCmd) writeState(ctx context.Context, dir string, recorded [][]eve
 	return index, state.UpdateIndex(ctx)
 }
 
-// removeOpenRuns deletes the runs of a measurement of appends. Otherwise each later search would read them.
+// removeOpenRuns ends and deletes the runs "bench-…", which the benchmark leaves when it measures appends. Otherwise each later
+// search would read them.
 func removeOpenRuns(ctx context.Context, cl *client.Client) error {
 	end := []event.Event{{Raw: []byte(`{"type":"RUN_ERROR","message":"the measurement has ended"}`)}}
 	for run, err := range cl.Runs(ctx, event.RunQuery{Prefix: "bench-"}) {
