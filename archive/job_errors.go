@@ -11,6 +11,11 @@ import (
 type job int
 
 // The jobs, the most important one first. The last constant, jobs, is their number.
+//
+//	jobOwner   claims the cluster's folder in the bucket for this leader, and checks that it still owns the folder
+//	jobPacks   writes ended runs into packs, which are objects in the bucket
+//	jobRound   the maintenance round, which erases what was deleted, and repairs
+//	jobAudit   lists the bucket to find objects that it has lost
 const (
 	jobOwner job = iota
 	jobPacks

@@ -10,14 +10,15 @@ import (
 )
 
 // This file builds the status that `runlog cluster archive` shows. Each node knows the replicated figures and its own problems.
-// Only the leader knows the progress of the backup and the damaged packs.
+// Only the leader knows the progress of the backup and the damaged packs. A pack is an object in the bucket with many ended runs.
 
-// Status returns the leader's view of the archive. It waits at most a second for the bucket, if an audit is due.
+// Status returns the leader's view of the archive. An audit, the search for objects that the bucket has lost, can be due. Status
+// then waits at most a second for it.
 func (a *Archive) Status(ctx context.Context) (event.ArchiveStatus, error) {
 	if a.State.Roster().Level < event.LevelArchive {
 		return a.Local(), nil // nothing is archived, and the leader may not know the request
 	}
-	reply, err := a.callLeader(ctx, request{})
+	reply, err := a.callLeader(ctx, request{}) // an empty request asks for the status
 	if err != nil {
 		return event.ArchiveStatus{}, err
 	}
@@ -52,6 +53,7 @@ func (n *node) ownProblem() error {
 	if n.Store == nil && n.State.Archive().Enabled {
 		return &event.ArchiveMismatch{Node: n.ID, Reason: reasonNoStore}
 	}
+	// misplaced is set if this node does not find the cluster's folder in its bucket, or cannot read it.
 	if err := n.misplaced.Load(); err != nil {
 		return *err
 	}
@@ -66,7 +68,7 @@ const lockWarning = "The bucket locks its objects. The backup continues, but del
 
 // describe adds what only the leader knows.
 func (l *leader) describe(status *event.ArchiveStatus) {
-	// A run counts as waiting until it is in a pack and in that pack's tables. The state knows only the first part.
+	// A run counts as waiting until it is in a pack, and also in the archive's SQL tables. The replicated state knows only of packs.
 	status.WaitingRuns = max(status.WaitingRuns, l.withoutTables.Load())
 	if warnings := l.warnings.Load(); warnings != nil {
 		status.Warnings = *warnings
@@ -75,6 +77,7 @@ func (l *leader) describe(status *event.ArchiveStatus) {
 		status.Warnings = append(slices.Clip(status.Warnings), lockWarning)
 	}
 	addProblem(status, l.problems.first())
+	// The shipper copies the Raft log to the continuous backup. A base is the copy of the state with which that begins.
 	if shipper := l.shipper.Load(); shipper != nil {
 		backup := shipper.Status()
 		status.BackedUpIndex = backup.BackedUpIndex

@@ -89,7 +89,8 @@ func sendCalls(ctx context.Context, h *Handle, calls []NewCall) ([]event.Call, e
 	return got.Calls, err
 }
 
-// Inbox has the runs that are queued behind a run, as far as this run may take them.
+// Inbox has the runs that are queued behind a run in its thread, as far as this run may take them. To take a queued run means
+// that this run handles its messages, so that it need not run itself.
 type Inbox struct {
 	// Inputs has the RunAgentInput of each run, oldest first.
 	Inputs []json.RawMessage
@@ -165,7 +166,8 @@ func (h *Handle) ReleaseUntil(ctx context.Context, until event.Time, a Awaited) 
 	return nil
 }
 
-// LeaveLimit keeps the run, but gives its slot in its [event.Limit] to another run.
+// LeaveLimit keeps the run, but gives its slot in its [event.Limit] to another run. The route has an older word for a slot:
+// place.
 func (h *Handle) LeaveLimit(ctx context.Context) error {
 	if err := h.send(ctx, http.MethodDelete, "/place", nil, nil); err != nil {
 		return fmt.Errorf("give up the slot of run %s: %w", h.run.RunID, err)

@@ -48,6 +48,7 @@ type call struct {
 func waitingCall(path string, wait time.Duration, body func(waitMs int64) any) *call {
 	r := &call{method: http.MethodPost, path: path, repeatable: true, finalCode: codeUpgradePending, waitUntil: time.Now().Add(wait)}
 	r.encode = func() ([]byte, error) {
+		// The time is rounded up to whole milliseconds.
 		return rawjson.Marshal(body((r.remainingWait() + time.Millisecond - 1).Milliseconds()))
 	}
 	return r
@@ -96,9 +97,9 @@ func classify(status int, err error) *failure {
 		f.final = true
 		return f
 	}
-	p, complete := errors.AsType[*Problem](err)
+	p, isProblem := errors.AsType[*Problem](err)
 	switch {
-	case !complete:
+	case !isProblem:
 		// The body of the error response was cut off, so nobody knows what has happened to the request.
 		f.ambiguous = true
 		return f
@@ -118,7 +119,7 @@ func classify(status int, err error) *failure {
 	return f
 }
 
-// retryAfter reads a Retry-After header in seconds, the form that runlog sends.
+// retryAfter reads a Retry-After header in seconds, the form that runlog sends. It returns 0 for other forms, and above one hour.
 func retryAfter(h http.Header) time.Duration {
 	s, err := strconv.ParseFloat(h.Get("Retry-After"), 64)
 	if err != nil || s < 0 || s > 3600 {

@@ -61,7 +61,8 @@ func (c *schedules) oneSchedule(ctx context.Context, verb string, id event.Sched
 }
 
 // Schedules lists the schedules whose id begins with prefix, in order of their ids. It requests the next page when the loop needs
-// it. The sequence ends after the last schedule or with an error. A cluster with an older node has none.
+// it. The sequence ends after the last schedule or with an error. If a node is too old for schedules, the cluster cannot have
+// any. The sequence is then empty, without an error.
 func (c *schedules) Schedules(ctx context.Context, prefix string) iter.Seq2[event.Schedule, error] {
 	return func(yield func(event.Schedule, error) bool) {
 		v := url.Values{}

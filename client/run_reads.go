@@ -65,8 +65,8 @@ func runPath(id event.RunID, below string) string {
 	return "/v1/runs/" + url.PathEscape(string(id)) + below
 }
 
-func decode(a *response, v any) error {
-	if err := json.Unmarshal(a.body, v); err != nil {
+func decode(resp *response, v any) error {
+	if err := json.Unmarshal(resp.body, v); err != nil {
 		return fmt.Errorf("cannot decode the server's response: %w", err)
 	}
 	return nil
@@ -95,8 +95,8 @@ func (c *Client) Events(ctx context.Context, id event.RunID, q EventsQuery) (eve
 	return page, err
 }
 
-// EventsWithoutRecords is like [Client.Events], but a node may leave out the step records, which have no content there. So a page can
-// be empty although more follow. The next page begins at next.
+// EventsWithoutRecords is like [Client.Events], but a node may leave out the step records, which Events returns without their
+// content anyway. So a page can be empty although more follow. The next page begins at next.
 func (c *Client) EventsWithoutRecords(ctx context.Context, id event.RunID, q EventsQuery) (_ event.Page, next event.Offset, _ error) {
 	query := q.Read.query()
 	query.Set("records", "false")

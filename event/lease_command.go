@@ -1,7 +1,8 @@
 package event
 
 // This file has the commands about leases, cancels and locks. Hosts send some of them. The others are verdicts of the lessor,
-// the loop on the leader that decides when a lease or a takeover window has expired.
+// the loop on the leader that decides when a lease or a takeover window has expired. The takeover window is how long a run can be
+// without a live lease before the cluster ends it.
 
 // LockName is the name of a lock. It has the same form as a [RunID].
 type LockName string
@@ -51,9 +52,9 @@ type LapseLease struct {
 	Tail  Offset
 }
 
-// ExpireRun is the lessor's verdict that the takeover window is over. In one entry, the cluster closes what is open and
-// ends the run with RUN_ERROR, code host_lost. Apply refuses it in the same cases as LapseLease, and also if closing
-// would write more than MaxBytes.
+// ExpireRun is the lessor's verdict that the takeover window is over. In one entry, the cluster closes the run's open messages,
+// tool calls and the like, and ends the run with RUN_ERROR, code host_lost. Apply refuses it in the same cases as LapseLease,
+// and also if closing would write more than MaxBytes.
 type ExpireRun struct {
 	Run      RunID
 	Epoch    Epoch
@@ -104,7 +105,7 @@ type LapseLock struct {
 	Epoch Epoch
 }
 
-// Kind returns the command's number.
+// Kind returns the command's number. Agent and KnowsRetries each need a kind of their own, because the older kinds lack them.
 func (c AcquireLease) Kind() Kind {
 	switch {
 	case c.KnowsRetries:
@@ -165,11 +166,11 @@ type LeaseView struct {
 	// EndedBy is set only in the change by which the cluster ended the run. It is the run's new status: [StatusLost],
 	// [StatusCancelled] or [StatusFailed].
 	EndedBy Status
-	// Offer is set for a run that claims can get, now or later.
+	// Offer is set for a run that a claim (a host's request for work) can get, now or later. Otherwise Offer.Order is 0.
 	Offer Offer
 	// Agents is set in a view that is about no run: it has the present settings of all agents. Ended is set, too.
 	Agents *Agents
-	// Level is set together with Agents. It is that of the cluster, on which the rules for a concurrency depend.
+	// Level is the cluster's level, and is set together with Agents. The rules for an agent's concurrency limit depend on it.
 	Level Level
 }
 

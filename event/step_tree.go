@@ -71,7 +71,7 @@ type Step struct {
 	Answer *ModelAnswer `json:"answer,omitempty"`
 }
 
-// Told is what was sent to a model beside the conversation: instructions, tools and settings. Only writers of the run may read it.
+// Told is what a model was told beside the conversation: instructions, tools and settings. Only writers of the run may read it.
 type Told struct {
 	Instructions string          `json:"instructions"`
 	Tools        []string        `json:"tools"`              // their names
@@ -99,7 +99,8 @@ type StepAttempt struct {
 	Error     string   `json:"error,omitempty"`
 }
 
-// StepKey returns the key of the step that first began in this run under this name.
+// StepKey returns the idempotency key of the step that first began in this run under this name. The step's function gets it in
+// each attempt, and can pass it to other services.
 func StepKey(run RunID, name string) string {
 	sum := sha256.Sum256([]byte(string(run) + "\x00" + name))
 	return hex.EncodeToString(sum[:16])

@@ -6,7 +6,13 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the binary encoding of the commands in stream_run_command.go.
+// A client of the Durable Streams protocol can write to a run as if it were a stream. This file has the binary encoding of the
+// commands for that, which are in stream_run_command.go.
+//
+// The messages of such a stream are either bare events or "records". Here, a record is TanStack AI's frame around an event, with
+// a sequence number: {"v":1,"seq":7,"chunk":{…}}. So "framed" means "records".
+//
+// In the layouts below, ";" separates the fields. A part in brackets is present only if the flag before it is set.
 
 // encode writes one of these kinds:
 //
@@ -31,6 +37,7 @@ func (c *OpenRunStream) encode(dst []byte) []byte {
 	return dst
 }
 
+// decodeOpenRunStream reads all but the sender. The decoder of OpenSignedRunStream calls it, and then reads the sender.
 func decodeOpenRunStream(w *wireDecoder) Command {
 	c := &OpenRunStream{
 		Run: RunID(w.Text()), Epoch: (*Epoch)(w.optional()), Holder: HolderID(w.Text()), LeaseMs: w.Varint(),
@@ -103,7 +110,7 @@ func appendRunMessages(dst []byte, m *RunMessages) []byte {
 }
 
 func (w *wireDecoder) runMessages() (m RunMessages) {
-	n := w.Count(3)
+	n := w.Count(3) // fails unless the input has at least 3 bytes for each message
 	framed := w.Byte() != 0
 	if n > 0 {
 		m.Events = make([]Event, n)

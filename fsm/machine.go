@@ -45,10 +45,9 @@ type Machine struct {
 	indexer             *search.Indexer
 	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
 
-	// applied and flushes are the indexes of the last entry that was applied, and of the last one that is in Badger.
-	appliedAtOpen uint64 // the applied index that Open found
-	applied       waitIndex
-	flushes       waitIndex
+	appliedAtOpen uint64    // the applied index that Open found
+	applied       waitIndex // the index of the last entry that was applied
+	flushes       waitIndex // the index of the last entry that is in Badger
 }
 
 // Open opens the state in cfg.Dir, or creates an empty one. It fails with [stored.ErrDamaged] if the stored state is damaged.
@@ -75,9 +74,9 @@ func Open(cfg Config) (*Machine, error) {
 
 // newMachine returns a machine without a store.
 func newMachine(cfg Config) *Machine {
-	dir := search.OpenIndex(cfg.indexDir())
-	s := state.New(cfg.Packs, dir.Touch, cfg.Fatal)
-	m := &Machine{state: s, cfg: cfg, entries: newEntryDecoder(), index: dir, searchSettings: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, dir)}
+	searchIndex := search.OpenIndex(cfg.indexDir())
+	s := state.New(cfg.Packs, searchIndex.Touch, cfg.Fatal)
+	m := &Machine{state: s, cfg: cfg, entries: newEntryDecoder(), index: searchIndex, searchSettings: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, searchIndex)}
 	m.flusher = flusher{state: s, cfg: &m.cfg, metrics: m.metrics, flushes: &m.flushes, flushRequests: make(chan struct{}, 1)}
 
 	m.RunReader = read.NewRunReader(s, &m.watches)
@@ -91,7 +90,7 @@ func newMachine(cfg Config) *Machine {
 	m.AccessReader = read.NewAccessReader(s)
 	m.ProjectionReader = project.NewProjectionReader(s, &m.projections, cfg.CheckpointBytes, m.metrics.checkpoints, cfg.Logger)
 	m.RetryReader = project.NewRetryReader(&m.ProjectionReader)
-	m.Finder = search.NewFinder(s, dir, &m.searchSettings, m.Applied)
+	m.Finder = search.NewFinder(s, searchIndex, &m.searchSettings, m.Applied)
 	m.indexer = search.NewIndexer(&m.Finder)
 	m.Deadlines = read.NewDeadlines(s, &m.flusher.ended)
 	m.ArchiveReader = read.NewArchiveReader(s, m.Flush)
@@ -104,7 +103,7 @@ func newMachine(cfg Config) *Machine {
 // the lock and the flusher is stopped.
 func (m *Machine) useStore(st *stored.Store, res *stored.Resident) {
 	m.state.Adopt(st, res, m.cfg.TailCacheBytes)
-	m.flusher.ended.Whole.Store(false)
+	m.flusher.ended.Whole.Store(false) // it is not yet known whether st's index of ended runs is complete
 	m.index.TouchAll()
 	m.projections.Reset()
 	m.hashes = new(hashHistory)
@@ -118,7 +117,7 @@ func (m *Machine) useStore(st *stored.Store, res *stored.Resident) {
 func (m *Machine) Close() error {
 	m.indexer.Close()
 	m.flusher.stop()
-	defer m.watches.Wait() // without the lock, because the woken followers read the state
+	defer m.watches.Wait() // without the lock, because the woken readers read the state
 	m.state.Mu.Lock()
 	defer m.state.Mu.Unlock()
 	if m.state.Store == nil {
@@ -160,7 +159,7 @@ func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
 func (m *Machine) Flush(ctx context.Context) error {
 	index := m.Applied()
 	for done := m.Flushed(); done < index; done = m.Flushed() {
-		m.flusher.requestFlush() // again, if an already frozen overlay was written first
+		m.flusher.requestFlush() // in each round, because a flush that had already begun can lack the newest entries
 		if err := m.flushes.wait(ctx, done+1); err != nil {
 			return err
 		}
@@ -179,7 +178,7 @@ func (m *Machine) viewFlushed(ctx context.Context, f func(*stored.View) error) e
 // LogTime returns the log time of the last applied entry.
 func (m *Machine) LogTime() event.Time { return m.state.Meta().Now }
 
-// ClusterID returns the cluster's id. It is empty before the first LeaderStart.
+// ClusterID returns the cluster's id. It is empty before the first LeaderStart, the command with which a leader begins.
 func (m *Machine) ClusterID() string { return m.state.Meta().ClusterID }
 
 // LeaderTerm returns the term of the last LeaderStart applied.

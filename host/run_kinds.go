@@ -12,15 +12,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file names the runs of a session's thread, and tells their kinds apart by their ids:
+// An ACP session is stored as one thread. This file names the runs of that thread, and tells their kinds apart by their ids. A
+// turn is the agent's work on one prompt. In a background turn, the agent sends something without a prompt.
 //
-//	<thread>.0                    the session's record
-//	<thread>.key                  the key of an older session
+//	<thread>.0                    stores the session's record: its agent and its parameters
+//	<thread>.key                  adds the secret key to a session that an older host has created without one
 //	<thread>.<connection>.<id>    a prompt; <thread>.<hash> if that is too long
-//	<thread>.agent-<random>       what the agent has sent without a prompt
+//	<thread>.agent-<random>       a background turn
 //	<run>+1, <run>+2, …           the same turn after each interrupt
-//	<thread>.closed-<hash>        closes an interrupt that is pending again
-//	<thread>.stopped-<hash>       follows it after a stop
+//	<thread>.closed-<hash>        closes an interrupt that is still pending after its turn has ended: see stale_interrupts.go
+//	<thread>.stopped-<hash>       an empty, cancelled run after a "closed" one, so that readers still see that the turn was stopped
 //
 // Runs that other clients have created can have any id.
 
@@ -78,7 +79,7 @@ func hostRunKind(thread event.ThreadID, run event.RunID) string {
 func isBackgroundRun(run event.Run) bool { return hostRunKind(run.ThreadID, run.RunID) == "agent" }
 
 // isBookkeeping reports whether the host has written a run for its own needs, or for finished background work. Such a
-// run says nothing about how the last turn ended.
+// run says nothing about how the last turn ended. A "stopped" run does say that, so it is no bookkeeping.
 func isBookkeeping(run event.Run) bool {
 	kind := hostRunKind(run.ThreadID, run.RunID)
 	// An "agent" run with "+" in its id has resumed an interrupt of a background turn, so it does show how that turn ended.

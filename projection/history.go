@@ -52,8 +52,9 @@ func (l HistoryList) Append(dst []byte, i int) []byte { return l.messages[i].app
 // out. It can separate a call from its result, because it is meant to show the end of a long conversation first.
 func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted int) {
 	t := transcript.(*transcriptFold)
-	// Frontends request only the number of messages several times in each turn, so that case builds no list. Readers do not get
-	// the results that a later run has replaced.
+	// Frontends request only the number of messages several times in each turn, so that case builds no list, unless two messages or
+	// calls have the same id. The count leaves out failed tool results that a later run has replaced, because readers do not get
+	// them.
 	if n == 0 && !t.conv.hasDuplicates {
 		return append(dst, "[]"...), t.conv.len - len(t.replacedResults())
 	}
@@ -68,7 +69,7 @@ func (t *transcriptFold) history() []*message {
 	visible := t.visibleMessages()
 	inOrder := visible[:0]
 	var preceding *message // the last message that is not a tool message
-	// First take out each result that does not follow the message with its call.
+	// First take out each result that does not follow the message with its call. That message is ref.owner.msg.
 	for _, m := range visible {
 		if m.role != roleTool {
 			preceding = m

@@ -22,6 +22,7 @@ const (
 
 var roleNames = [...]string{"", "developer", "system", "assistant", "user", "tool", "reasoning", "activity"}
 
+// roleOf returns the role with a name, or roleNone. body is the name as the body of a JSON string: without quotes, still escaped.
 func roleOf(body []byte) role {
 	name := scan.Text(body)
 	for r, s := range roleNames {
@@ -67,7 +68,7 @@ type message struct {
 	encrypted    string
 	subagent     string // subagentRunId
 	meta         metadata
-	shared       bool   // can be at more than one position of the array
+	shared       bool   // can be at several positions of the transcript, after a MESSAGES_SNAPSHOT
 	isSummary    bool   // only in a [ShortConversation]
 	hash         uint64 // of its JSON; 0: not computed since the last [entry.beforeEdit]
 }
@@ -85,7 +86,7 @@ type call struct {
 func (m *message) untrusted() bool { return m.meta.isTrue(event.UntrustedKey) }
 
 // appendText appends a delta, which is the body of a JSON string. If the content is not text, it is removed first, as
-// in the client.
+// in AG-UI's published client.
 func (m *message) appendText(body []byte) {
 	if m.kind != contentText {
 		m.kind, m.text, m.doc = contentText, nil, nil

@@ -10,8 +10,11 @@ import (
 // When a step is cut off and runs again, an END event withdraws the text or call that it has left unfinished. This file removes
 // what was withdrawn from the transcript and the tool history, and records its id so that no input brings it back.
 //
-// A step that runs again writes its withdrawn text at the end of the transcript. So that text follows the texts of its
-// finished inner steps.
+// Withdrawn text loses its position. When the step runs again, it writes its text at the end of the transcript. So that text then
+// follows the texts of the step's finished inner steps, which were not withdrawn.
+//
+// Agents can use an id twice, so all ids here are the unique ones that [uniqueIDs] has assigned. A snapshot is a
+// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by keyOf.
 
 // withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
 func (f *eventFields) withdraws() bool {
@@ -52,6 +55,7 @@ func (n *uniqueIDs) restoreCall(uniqueID string) bool {
 // withdrawText removes a text or reasoning message. If the message has calls, only its text is removed, because the calls
 // have their own END events.
 func (t *transcriptFold) withdrawText(key string) {
+	// beforeEdit clears the cached hash of the message. It returns the entry, or nil if there is none.
 	e := t.conv.byID[key].beforeEdit()
 	if e == nil || e.msg.isResultOrActivity() {
 		return // a result or an activity is not text
@@ -76,7 +80,8 @@ func (t *transcriptFold) withdrawCall(key string) {
 	m := ref.owner.beforeEdit().msg
 	t.bytes -= ref.call.size()
 	t.bytes -= t.conv.removeCall(ref)
-	// A message whose text is still being written stays, although it is empty now.
+	// Remove the message if it has neither calls nor content. But it stays while its text is still being written: as an open span
+	// (after a START event), or as an open stream of CHUNK events.
 	text := spanKey{spanText, "", keyOf(m.id)}
 	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))

@@ -73,7 +73,7 @@ func (c *compactor) run(ctx context.Context) {
 	var again <-chan time.Time
 	for {
 		select {
-		case <-c.growth.Full():
+		case <-c.growth.Full(): // the log has grown by snapshotBytes
 			c.snapshot(c.snapshotBytes, c.trailingBytes)
 		case <-c.diskLow:
 			// Take a snapshot however little the log has grown, and keep only minTrailing entries.
@@ -91,15 +91,15 @@ func (c *compactor) run(ctx context.Context) {
 	}
 }
 
-// snapshot takes a snapshot if the log has grown by at least the given number of bytes. Raft then releases all but trailing
-// bytes of the log.
-func (c *compactor) snapshot(least, trailing int64) {
+// snapshot takes a snapshot if the log has grown by at least minGrowth bytes. Raft then releases all but about the last keepBytes
+// of the log.
+func (c *compactor) snapshot(minGrowth, keepBytes int64) {
 	bytes, entries := c.growth.Counted()
-	if bytes < least {
+	if bytes < minGrowth {
 		return
 	}
 	rc := c.raft.ReloadableConfig()
-	rc.TrailingLogs = trailingEntries(trailing, bytes, entries)
+	rc.TrailingLogs = trailingEntries(keepBytes, bytes, entries)
 	err := c.raft.ReloadConfig(rc)
 	if err == nil {
 		err = c.raft.Snapshot().Error()

@@ -19,11 +19,12 @@ type Check struct {
 // readyLag is how many entries a node can be behind and still count as caught up.
 const readyLag = 1000
 
-// Ready reports whether clients should send requests to this node. For this, a leader must be known and
-// reachable, the state must have caught up with that leader's term, the disk must not be full, and the store must not
-// have failed. Ready asks no other node and does not wait.
+// Ready returns the checks that say whether clients should send requests to this node. All must be OK: a leader is known and
+// reachable, the state has caught up with that leader's term, the disk is not full, the store has not failed, the node is a
+// member, its state hash is not in doubt, and it has found no second cluster. Ready asks no other node and does not wait.
 func (n *Node) Ready() []Check {
-	// following says that a leader has recently sent this node its log. Without n.matching, in tests, that is assumed.
+	// following says that a leader has recently sent this node its log. n.matching is the layer of the transport that sees this.
+	// Some tests have no such layer, and then it is assumed.
 	following := n.matching == nil || n.matching.Progress.Following()
 	return []Check{
 		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
@@ -64,6 +65,7 @@ func caughtUpCheck(s Status, started uint64, following bool) Check {
 	if s.Role != RoleLeader && !following {
 		return Check{"caughtUp", false, detail + ", and no leader sends its log"}
 	}
+	// Stale means that the node has not been up to date for longer than an election takes.
 	return Check{"caughtUp", started == s.Term && s.Lag <= readyLag && !s.Stale, detail}
 }
 

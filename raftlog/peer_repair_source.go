@@ -18,6 +18,10 @@ import (
 
 // A node with damaged data fetches a snapshot from another node (package repair). This file has both ends of these calls: the
 // RPC methods of the healthy node, and the client of the damaged one ([Lenders]).
+//
+// If the damaged node has also lost its log, it first asks the leader where the log ends (LogEnd), because the snapshot must
+// include that entry. It then opens a snapshot (OpenCopy), and reads it piece by piece (ReadCopy). A "copy" is such an opened
+// snapshot.
 
 // LogEndReply is the last index of a leader's log.
 type LogEndReply struct{ Index uint64 }
@@ -106,8 +110,8 @@ type Lenders struct {
 	peers *peer.Client
 }
 
-// NewLenders returns the other nodes for the node with that data directory. level is the newest level that it
-// supports. 0 means event.LevelCurrent. Close it after the repair.
+// NewLenders returns the client for the damaged node with that data directory. level is the newest level that this node
+// supports. 0 means event.LevelCurrent. Close the client after the repair.
 func NewLenders(dir string, level event.Level, security Security) *Lenders {
 	return newLenders(dir, level, transport.Dial(security))
 }
@@ -143,8 +147,9 @@ func (l *Lenders) hello(call peer.Call) error {
 	return nil
 }
 
-// call closes the connection after an error, so that a stale name is looked up again. It does not compare ids: every member
-// can serve a snapshot, and this node's list of them can be out of date.
+// call calls a method of the node at addr. After an error it closes the connection, so that the next call resolves the host name
+// again. It does not check the called node's id: every member can serve a snapshot, and this node's list of them can be out of
+// date.
 func (l *Lenders) call(ctx context.Context, addr raft.ServerAddress, method string, args, reply any) error {
 	err := l.peers.Call(ctx, addr, method, args, reply)
 	if err != nil {

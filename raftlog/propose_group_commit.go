@@ -157,7 +157,7 @@ func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 
 // entry encodes the count commands of the group that are left, and then the assignments.
 func (g *group) entry(count int, assignments []*assignment, now event.Time) []byte {
-	size := 32 + len(assignments)*assignmentBytes
+	size := 32 + len(assignments)*assignmentBytes // 32 bytes are enough for the entry's header
 	for _, command := range g.commands {
 		size += len(command)
 	}
@@ -166,14 +166,14 @@ func (g *group) entry(count int, assignments []*assignment, now event.Time) []by
 	for _, command := range g.commands {
 		entry = append(entry, command...)
 	}
-	for _, d := range assignments {
-		entry = event.AppendCommand(entry, &d.command)
+	for _, assigned := range assignments {
+		entry = event.AppendCommand(entry, &assigned.command)
 	}
 	event.SealEntry(entry, now)
 	return entry
 }
 
-// level returns the level that all members support, as far as this node knows.
+// level returns the level that all members support, as far as this node knows. A roster with 0 has the first level, LevelRuns.
 func (c *committer) level() event.Level { return max(c.state.Roster().Level, event.LevelRuns) }
 
 // admissible removes the commands that must not be written now, by setting them to nil in the group. It returns how many are
@@ -188,7 +188,7 @@ func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 			// The caller has withdrawn the command.
 			continue
 		case conflict != nil:
-			// This single node has found a second cluster, and takes no writes.
+			// This node is a cluster of its own, and has found that a node of its bootstrap list belongs to another one (split brain).
 			err = conflict
 		case exceeds(command, level) && !(g.fromPeer[i] && provesLevel(command)):
 			// The command needs a newer level than all members support. The exception is a command whose form shows that the

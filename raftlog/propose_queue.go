@@ -18,7 +18,7 @@ type outcome struct {
 
 // group contains commands that are sent together, to the log or to the leader.
 type group struct {
-	commands [][]byte // encoded by event.AppendCommand; nil: withdrawn
+	commands [][]byte // encoded by event.AppendCommand; nil: taken back by its caller (see withdraw), or rejected
 	// fromPeer[i] says that commands[i] must not be forwarded. Usually another node has sent it, because it thinks that this node
 	// is the leader, and two nodes could otherwise send it back and forth. The leader also sets it for its own decisions, such as
 	// the expiry of a lease, which a new leader makes for itself.
@@ -214,9 +214,9 @@ type admission struct {
 	large                 atomic.Int64 // bytes of proposals that are large
 }
 
-// largeBytes is the size from which a proposal is large: it contains an attachment. Large proposals together get five
-// eighths of the bytes. With the defaults, these are two of the largest events at a time. A node copies each of them
-// several times, and others must still be able to write.
+// largeBytes is the size from which a proposal is large: it contains an attachment. A node copies each large proposal several
+// times, and others must still be able to write. So all large proposals together get only five eighths of maxBytes. With the
+// defaults, that is room for two of the largest events at a time.
 const largeBytes = 2 * event.MaxEntryBytes
 
 // enter admits a number of commands with that many bytes, or returns ErrOverloaded at once. It does not wait, because

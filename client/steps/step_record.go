@@ -17,12 +17,13 @@ import (
 //	{"step":"model#1","value":V}                the outcome: a value, a tool's result, an error, or "interrupted"
 //	{"cancelled":"sleep#1"}                     the agent has cancelled a wait
 //
-// Other kinds are about the run. docs/internals/storage.md describes them all. The JSON must stay stable.
+// A wait is a step that waits, such as a sleep. A step's scope is the function that has called it: the agent, or an outer step.
+// Other kinds of record are about the run. docs/internals/storage.md describes them all. The JSON must stay stable.
 type record struct {
 	Begin string         `json:"begin,omitempty"`
-	Ms    int64          `json:"ms,omitempty"`   // how long a replaying host has needed to reach the call, if 1 s or more
+	Ms    int64          `json:"ms,omitempty"`   // how long a replay of the scope took to reach this step, if 1 s or more
 	Host  event.HolderID `json:"host,omitempty"` // in the first begin of each host
-	Late  bool           `json:"late,omitempty"` // the function of its scope had failed before the call
+	Late  bool           `json:"late,omitempty"` // the step's scope had already failed when the step was called
 	Once  bool           `json:"once,omitempty"` // the step must not run again
 
 	Retry string      `json:"retry,omitempty"` // with Until and Error
@@ -45,8 +46,9 @@ type record struct {
 	Cause json.RawMessage `json:"cause,omitempty"`
 	Code  string          `json:"code,omitempty"`
 	RunID event.RunID     `json:"runId,omitempty"` // of a child
-	By    []string        `json:"by,omitempty"`    // the steps whose errors are in it
-	// CancelledAfter is set if the context of the function was cancelled. It names the last outcome before that, or is empty.
+	By    []string        `json:"by,omitempty"`    // the steps whose errors this error wraps
+	// CancelledAfter is set if the step has failed after its context was cancelled. It names the step of the same scope that had
+	// ended last at the moment of the cancel, and is "" if there was none.
 	CancelledAfter *string `json:"cancelledAfter,omitempty"`
 
 	// The following describe the attempt that ends with the record.
@@ -63,7 +65,8 @@ const (
 	jsonResult = "json"
 )
 
-// note is something that a step has added to the end of the run. A new host skips the step, so the record keeps it.
+// note is something that a step has added to the run's final event, such as an interrupt. A new host skips the finished step, so
+// the record keeps the note.
 type note struct {
 	Interrupt json.RawMessage `json:"interrupt,omitempty"`
 	// Only hosts in other languages write the following, and only older ones write Usage.
@@ -115,7 +118,8 @@ func parseRecordEvent(raw []byte) (*record, error) {
 	return &e.Event, nil
 }
 
-// parseCopied reads a record of another run. events are those directly before it. For a tool, the last one has the value.
+// parseCopied reads a record that a node has copied from an earlier run, for example for a retry. events stood directly before
+// the record in that run. If the step is a tool, the last of them is the TOOL_CALL_RESULT, which has the value.
 func parseCopied(content []byte, events []json.RawMessage) (*record, error) {
 	r, err := parseRecord(content)
 	if err == nil && r.Result != "" && len(events) > 0 {

@@ -48,7 +48,8 @@ func (u *untilFlag) UnmarshalText(text []byte) (err error) {
 	return nil
 }
 
-// replay replays a backup up to this end. If u is nil, it replays all of it.
+// replay replays a backup up to this end, and writes the state to w. If u is nil, it replays all of it. notes gets remarks for
+// the user.
 func (u *untilFlag) replay(ctx context.Context, src backup.Source, w, notes io.Writer) (backup.Replayed, error) {
 	switch {
 	case u == nil:
@@ -72,13 +73,13 @@ func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.FromArchive == nil:
 		return c.save(t, func(w io.Writer) error { return c.fromNode(ctx, t, w) })
 	}
-	var how backup.Replayed
+	var replayed backup.Replayed
 	err := c.save(t, func(w io.Writer) (err error) {
-		how, err = c.fromArchive(ctx, w, t.Err)
+		replayed, err = c.fromArchive(ctx, w, t.Err)
 		return err
 	})
-	if err == nil && len(how.LostPacks) > 0 {
-		return lostPacksError(how.LostPacks)
+	if err == nil && len(replayed.LostPacks) > 0 {
+		return lostPacksError(replayed.LostPacks)
 	}
 	return err
 }
@@ -131,28 +132,28 @@ func (c *backupCmd) fromNode(ctx context.Context, t *cli.Terminal, w io.Writer) 
 }
 
 // fromArchive replays the continuous backup. It says on notes which objects it used.
-func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) (how backup.Replayed, err error) {
+func (c *backupCmd) fromArchive(ctx context.Context, w, notes io.Writer) (replayed backup.Replayed, err error) {
 	archive, clusters, err := c.OpenClusters(ctx, *c.FromArchive, c.Cluster)
 	if err != nil {
-		return how, err
+		return replayed, err
 	}
 	if len(clusters) > 1 {
-		return how, fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(ctx, archive, clusters))
+		return replayed, fmt.Errorf("%s has several clusters. Choose one with --cluster:\n%s", archive, cli.ClusterList(ctx, archive, clusters))
 	}
 	src := backup.Source{Archive: archive, Cluster: clusters[0].ID}
 	if c.Output != "-" {
 		src.Dir = filepath.Dir(c.Output) // the temporary directory is often too small for a state
 	}
-	how, err = c.Until.replay(ctx, src, w, notes)
+	replayed, err = c.Until.replay(ctx, src, w, notes)
 	if err != nil {
-		return how, withUntil(err)
+		return replayed, withUntil(err)
 	}
-	for _, why := range how.Skipped {
+	for _, why := range replayed.Skipped {
 		fmt.Fprintf(notes, "a newer base cannot be used: %s\n", cli.OneLine(why.Error()))
 	}
-	fmt.Fprintln(notes, describeReplay(how))
+	fmt.Fprintln(notes, describeReplay(replayed))
 	fmt.Fprintln(notes, `Keep the archive: this backup only points to the events of archived runs. "runlog verify --archive" checks them.`)
-	return how, nil
+	return replayed, nil
 }
 
 // lostPacksError says which runs a restored cluster could not read.
@@ -183,8 +184,8 @@ func withUntil(err error) error {
 	return err
 }
 
-func describeReplay(how backup.Replayed) string {
-	return fmt.Sprintf("replayed %s and %s, up to the writes of %s", how.Base, cli.Plural(uint64(how.LogObjects), "log object"), cli.Moment(how.LogTime))
+func describeReplay(replayed backup.Replayed) string {
+	return fmt.Sprintf("replayed %s and %s, up to the writes of %s", replayed.Base, cli.Plural(uint64(replayed.LogObjects), "log object"), cli.Moment(replayed.LogTime))
 }
 
 func describe(i stored.BackupInfo) string {

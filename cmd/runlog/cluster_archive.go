@@ -80,6 +80,7 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 
 // send makes the change, if there is one, and returns the status.
 func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change event.ArchiveChange) (event.ArchiveStatus, error) {
+	// A change must not miss a cluster. So it uses ConnectToOne, which fails if the addresses belong to different clusters.
 	connect := c.Connect
 	if change != (event.ArchiveChange{}) {
 		connect = c.ConnectToOne
@@ -92,6 +93,7 @@ func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change ev
 	if err != nil || change == (event.ArchiveChange{}) {
 		return status, err
 	}
+	// The cluster responds. The change itself can take long, so it gets a client that retries for longer.
 	if cl, err = c.ConnectWithRetries(ctx, t, archiveChangeTimeout); err != nil {
 		return status, err
 	}
@@ -107,6 +109,8 @@ func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change ev
 	return status, err
 }
 
+// printArchive prints the status as a table. A base is the copy of the state with which the continuous backup begins. A pack is
+// an object in the bucket with many ended runs.
 func printArchive(w io.Writer, s *event.ArchiveStatus) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	line := func(name, format string, values ...any) {

@@ -4,6 +4,9 @@ import "github.com/runlog/runlog/event"
 
 // AG-UI can send a message or a tool call as *_CHUNK events, without START and END. The first chunk has the id, and opens
 // a "chunk stream". Later chunks can omit the id. Most other events of the same agent or subagent close the stream.
+//
+// This package compares the events of a replay with those in the log. A delta, which is a piece of a text, need not be at the
+// same position in both. So the comparison must know to which text each chunk belongs, and where that text begins and ends.
 
 // chunkStream is a stream that a *_CHUNK event opened and that is still open.
 type chunkStream struct {
@@ -29,7 +32,7 @@ func (l *chunkTracker) take(it *item) {
 	case event.TypeToolCallChunk:
 		l.chunk(it, "t", textOf(valueOf(it.fields, "toolCallId")))
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
-		l.open = l.open[:0] // a MESSAGES_SNAPSHOT is a barrier, which no delta can pass anyway
+		l.open = l.open[:0] // no bounds are needed: no delta can move past a MESSAGES_SNAPSHOT anyway
 	// These events can come between two chunks without closing their stream.
 	case event.TypeRaw, event.TypeCustom, event.TypeUnknown, event.TypeActivitySnapshot, event.TypeActivityDelta,
 		event.TypeReasoningEncryptedValue, event.TypeSubagentStarted:
@@ -45,7 +48,7 @@ func (l *chunkTracker) chunk(it *item, prefix, id string) {
 		return
 	}
 	// The chunk continues no open stream. So it closes the previous stream of its agent, and acts like a START event: it is
-	// strict, which means that both sides must have it at the same position.
+	// strict, which means that the replay and the log must have it at the same position.
 	it.class = classStrict
 	l.close(it)
 	if id == "" {
@@ -54,6 +57,7 @@ func (l *chunkTracker) chunk(it *item, prefix, id string) {
 	}
 	it.key, it.opens = prefix+id, true
 	it.bounds = append(it.bounds, it.key)
+	// Memory stays bounded: at the limit of what a run can have open, the oldest stream is forgotten.
 	if len(l.open) == event.MaxOpenSpans {
 		l.open = l.open[1:]
 	}

@@ -7,7 +7,7 @@ import (
 	"math/bits"
 )
 
-// Set has one bit for each row of a catalog.
+// Set has one bit for each row of a catalog, which is a file of the search index.
 type Set []byte
 
 // NewSet returns an empty set for a number of rows.
@@ -36,7 +36,8 @@ func (s Set) intersect(other Set) bool {
 // between the rows as uvarints: the rows 3, 4 and 9 become 3, 1 and 5. The other one is a [Set]. The length tells them apart:
 // a list is a Set if it has exactly the length of one, and has differences if it is shorter.
 
-// encodeList returns the stored form of sorted rows. It can overwrite buf.
+// encodeList returns the stored form of list, which has sorted rows. rows is the number of all rows in the catalog, here and
+// below. It can overwrite buf.
 func encodeList(buf []byte, list []uint16, rows int) []byte {
 	buf, last, setBytes := buf[:0], uint16(0), (rows+7)/8
 	for _, row := range list {

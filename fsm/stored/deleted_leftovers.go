@@ -10,9 +10,10 @@ import (
 // and digests must skip them. Of a deleted run or stream only the name is replicated. Each node removes the other keys when it has
 // time. But if forks still read a deleted log, its records stay a part of the state. A fork is a stream that begins with them.
 //
-// It reads the heads alongside the keys that it checks, so its memory does not grow with history.
+// A log is a run or a stream, and its head is its stored state. leftovers reads the heads alongside the keys that it checks, so
+// its memory does not grow with history.
 type leftovers struct {
-	runs, streams, sources *badgerdb.Cursor
+	runs, streams, sources *badgerdb.Cursor // over the heads of runs, the heads of streams, and the counts of forks
 
 	last            *StreamID // the log that was looked up last; the keys of a log come one after the other
 	deleted, forked bool      // of that log: it is deleted; forks still read it
@@ -66,9 +67,9 @@ func (l *leftovers) lookUp(sid StreamID) error {
 	if err != nil || hasHead && !IsDeleted(head) {
 		return err
 	}
-	// The head is marked as deleted, or is missing. A missing head has two causes. A state that came from an export has none for a
-	// deleted run that forks have read, but it has the count of forks. The stream of changes has no head either. It never has such a
-	// count, so it is not taken for deleted.
+	// The head is marked as deleted, or is missing. A missing head has two causes:
+	//   - The state came from an export, and the log is a deleted run that forks have read. It then has a count of forks.
+	//   - The log is the change feed, which has no head. It never has such a count, so it is not taken for deleted.
 	count, hadForks, err := l.sources.LookUp(LogKey(KeySource, sid))
 	l.deleted, l.forked = hasHead || hadForks, hadForks && !noForks(count)
 	return err

@@ -14,6 +14,9 @@ import (
 // A flush writes an [Overlay], which has the changes since the last flush, to Badger. This file turns these changes into keys and
 // values, and commits them. keys.go explains each kind of key. The keys of a deleted ("doomed") run or stream are not removed here.
 // The flush only leaves a mark, and a sweep removes them in the background.
+//
+// A log is the records of a run or of a plain stream, which is a stream that is no run. A fork is a stream that begins with the
+// records of another log. The meta is the value with the applied index and the state hash.
 
 // Write commits an overlay in one transaction. It never uses a WriteBatch, which may commit only a part. An overlay that is too
 // large for one transaction takes longer: see large_flush.go. Then alive is called after each part, to report progress.
@@ -21,7 +24,8 @@ func (s *Store) Write(o *Overlay, alive func()) error {
 	// l only collects the pairs. It is written to a file only if they do not fit into one transaction.
 	l := &LargeFlush{Index: o.Meta.Index, Pairs: make([]Pair, 0, o.Keys+1)}
 	w := Writer{To: l, Packer: s.Packer}
-	// The index of root threads comes first, because the meta must be the last pair.
+	// A root thread is one whose newest run is no child (root_thread_index.go). Their index is written first, because w.Overlay ends
+	// with the meta, which must be the last pair.
 	if len(o.Threads) > 0 && s.keepsRootThreads() {
 		if err := s.View(func(txn *badger.Txn) error { return w.rootThreads(txn, o) }); err != nil {
 			return err
@@ -35,7 +39,9 @@ func (s *Store) Write(o *Overlay, alive func()) error {
 		err = s.writeLarge(l, alive)
 	}
 	if err == nil {
-		o.Written = NewStoreView(s) // opening a view can wait for the disk, and here nobody waits for it
+		// Written is a view of the store with this overlay in it. It is opened now, because that can wait for the disk, and here the
+		// wait delays no reader.
+		o.Written = NewStoreView(s)
 	}
 	return err
 }
@@ -69,8 +75,8 @@ type Writer struct {
 	Err    error
 }
 
-// writeFlushNumber writes the number of the next flush, and with it the progress of the two indexes of threads. It returns the
-// first error of all that was written.
+// writeFlushNumber writes the number of the next flush. With it, it writes how far the index of thread ids and the index of root
+// threads were built. It returns w's first error, also one from before this call.
 func (s *Store) writeFlushNumber(w *Writer) error {
 	n := s.Flushes + 1
 	w.Put(FlushKey(n), binary.BigEndian.AppendUint64(nil, n))
@@ -126,7 +132,8 @@ func (w *Writer) runs(o *Overlay) {
 		if r != nil {
 			w.run(s, r, o.Changed[s])
 		}
-		// Update the index of labels if the run is new, or its metadata or agent has changed. A deleted run is nil, and loses its entries.
+		// Update the index of labels (the fields of metadata by which lists filter) if the run is new, or its metadata or agent has
+		// changed. A deleted run is nil, and loses its entries.
 		if was, changed := o.relabelled[s]; changed || o.Changed[s]&ChangeCreated != 0 {
 			w.relabel(keyRunLabel, s, nil, was, r.labelSource())
 		}
@@ -141,6 +148,7 @@ func (w *Writer) runs(o *Overlay) {
 			w.Put(key, encodeSpan(span))
 		}
 	}
+	// Used has the hashes of the ids of messages, calls and the like that the new events of each run have used.
 	for s, hashes := range o.Used {
 		for _, h := range hashes {
 			w.Put(hashKey(KeyUsed, s, h), nil)
@@ -203,6 +211,7 @@ func (w *Writer) streams(o *Overlay) {
 	for sid := range o.Swept {
 		w.Put(LogKey(KeyDoomed, sid), nil)
 	}
+	// Pairs has the keys and values that the rules have already encoded, with [Overlay.SetPair].
 	for key, value := range o.Pairs {
 		w.Put([]byte(key), slices.Clip(value)) // Put appends the checksum, which must not change the overlay's array
 	}
@@ -217,7 +226,7 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 			w.Put(parentKey(r.Parent, s), nil)
 		}
 	}
-	// KeyOpenRun lists the open runs, and the ended children with pending interrupts. A run that was created and has ended
+	// KeyOpenRun lists the open runs, and the ended children with pending interrupts (r.Asks). A run that was created and has ended
 	// within this overlay never had that key, so nothing needs deleting.
 	switch live := !r.Ended() || r.Asks(); {
 	case live && c&(ChangeCreated|ChangeAsks) != 0:
@@ -232,6 +241,7 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 		}
 		w.Put(statusKey(r.Status, s), nil)
 	}
+	// Retention finds the run in the index of ended runs. Its key there depends on its end and on its own retention time.
 	if c&(ChangeEnded|ChangeRetained) != 0 {
 		w.Ended(r)
 	}
@@ -240,6 +250,7 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 	}
 }
 
+// chunk writes the new records of a log as segments, which are values with consecutive records.
 func (w *Writer) chunk(s StreamID, c *Chunk, frames [][]byte) {
 	err := c.segments(w.Packer, frames, func(first event.Offset, value []byte) error {
 		w.Put(offsetKey(KeySegment, s, first), value)

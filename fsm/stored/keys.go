@@ -11,8 +11,22 @@ import (
 // The first byte of every key in Badger. Persisted: the values must stay stable.
 //
 // Each comment shows the parts of the key, and after → its value. <sid> is a [StreamID], a number is a length in bytes, and ~time is
-// the inverted time, so that the latest comes first. A span is a message, a tool call or the like that has begun and not ended.
-// A pack is an object in the archive with many ended runs.
+// the inverted time, so that the latest comes first. "→ nothing" says that the value is always empty, because the key itself is
+// the information. "nothing when removed" says that an empty value marks the removal.
+//
+//	plain stream   a stream of the Durable Streams protocol that is no run
+//	log            a run or a plain stream
+//	head           the stored state of a log or of a thread
+//	span           a message, a tool call or the like that has begun and not ended
+//	fork           a plain stream that begins with the records of another log
+//	forgotten      of a deleted run: its tombstones are gone, too, so that its id can be used again
+//	ordinal        the position of a run in its thread
+//	pack           an object in the archive with many ended runs
+//	label          a field of metadata by which lists can filter
+//	checkpoint     the stored state of a projection. <kind> names the projection, and <part> numbers the pieces of the state
+//	lineage        a hash of the stream ids of the earlier runs that a thread's checkpoint includes
+//
+// In KeyEnded, <part> is [EndedByEnd] or [EndedByTerm].
 const (
 	keyMeta     = 'm' // m                      → meta: applied index, state hash, counts
 	KeyName     = 'n' // n <run id>             → stream id, tombstone flag
@@ -78,9 +92,8 @@ var replicated = []byte{
 	keyInterrupt, KeyParent, keyLock, keyMeta, KeyName, KeySpan, KeyProducer, KeyOpenRun, KeyStatus, KeyThread, KeyUsed, keyRoster, KeyActivity,
 }
 
-// StreamID is the internal name of a stream: the log index of the command that created it and
-// that command's position in its entry, 8 bytes each, big endian. It is never reused and sorts
-// in order of creation.
+// StreamID is the internal name of a run or a plain stream: the Raft index of the command that created it, and that command's
+// position in its entry, 8 bytes each, big endian. It is never reused and sorts in order of creation.
 type StreamID [16]byte
 
 // NewStreamID returns the id of what the command at that position of an entry creates.

@@ -36,8 +36,8 @@ func (b Block) Matches(data []byte) bool {
 	return int64(len(data)) == b.Size && xxhash.Sum64(data) == b.Hash
 }
 
-// BlockAt returns the block that has the record at an offset, and the offsets at which its records begin and end. The
-// offset must be below the run's tail.
+// BlockAt returns the block that has the record at an offset, and the offsets at which its records begin and end. p says where
+// one archived run is in its pack. The offset must be below that run's tail.
 func (p *Pointer) BlockAt(offset event.Offset) (b Block, first, end event.Offset) {
 	b = Block{Pack: p.Pack, Offset: int64(p.Offset)}
 	// The blocks follow each other without gaps, so their sizes and their numbers of records are added up.
@@ -50,8 +50,9 @@ func (p *Pointer) BlockAt(offset event.Offset) (b Block, first, end event.Offset
 	return b, first, end
 }
 
-// WriteBlocks checks a run's segments, merges them, and passes the run's blocks to put. data is valid only during that call. It also
-// passes the run's records to the function each, so that the caller need not decompress them again. That function must return true.
+// WriteBlocks checks a run's segments against its tail and its chain, merges them, and passes the run's blocks to put. data is
+// valid only during that call. It also passes the run's records to the function each, so that the caller need not decompress them
+// again. That function must return true.
 func (st *Store) WriteBlocks(txn *badger.Txn, sid StreamID, tail event.Offset, chain uint64,
 	each func(event.Record) bool, put func(records uint64, data []byte) error,
 ) error {
@@ -98,8 +99,8 @@ func (st *Store) EachInBlock(p *Pointer, data []byte, from event.Offset, f func(
 	_, first, end := p.BlockAt(from)
 	var last segment
 	more := true
-	err := eachSealed(StreamID(p.SID), first, data, func(key, sealed []byte, end event.Offset) error {
-		if end <= from {
+	err := eachSealed(StreamID(p.SID), first, data, func(key, sealed []byte, segmentEnd event.Offset) error {
+		if segmentEnd <= from {
 			return nil
 		}
 		s, err := decodeSegment(key, sealed, st.Packer)
@@ -107,7 +108,7 @@ func (st *Store) EachInBlock(p *Pointer, data []byte, from event.Offset, f func(
 			return err
 		}
 		// Each segment must continue the chain of the one before, and the run's last one must end with the pointer's chain.
-		if last.count > 0 && s.before != last.after || end == p.Tail() && s.after != p.Chain {
+		if last.count > 0 && s.before != last.after || segmentEnd == p.Tail() && s.after != p.Chain {
 			return fmt.Errorf("the segment at %d does not fit the chain", s.first)
 		}
 		last = s

@@ -15,7 +15,7 @@ type lookups struct {
 	mu     sync.Mutex
 	active *lookup // nil: none is under way
 	queued *lookup // begins after the active one. nil: nobody waits for another one
-	busy   bool    // run is active
+	busy   bool    // a goroutine executes [lookups.run]
 }
 
 // lookup is one request to the leader, for which several callers wait.
@@ -25,7 +25,7 @@ type lookup struct {
 	err   error // valid after done is closed
 }
 
-// lookupsPerSecond limits the look-ups under constant load.
+// lookupsPerSecond limits the look-ups under constant load. After a quiet time, the first 5 need not wait.
 const lookupsPerSecond = 50
 
 func newLookups() *lookups { return &lookups{pace: rate.NewLimiter(lookupsPerSecond, 5)} }

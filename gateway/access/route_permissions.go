@@ -7,7 +7,11 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// The functions of this file check permissions. Each route names one. They are not called without access control.
+// The functions of this file check permissions. Each route names one. They are not called without access control. A verb is a
+// kind of permission, such as read or write.
+//
+// With --transition, a node also serves requests without a credential. Their [Caller] is nil, and its methods then allow
+// everything.
 
 // Nothing is the check of a route that serves everybody.
 func Nothing(*gin.Context) error { return nil }
@@ -43,8 +47,7 @@ func Some(verb event.Verb) request.Need {
 	return authenticated(func(_ *gin.Context, who *Caller) error { return who.Some(verb) })
 }
 
-// ManageKeys needs the verb keys. With --transition, a node serves requests without a credential, and their caller is nil.
-// This is the only check that rejects them.
+// ManageKeys needs the verb keys. This is the only check that also rejects a request without a credential under --transition.
 func ManageKeys(c *gin.Context) error {
 	who, err := Authenticate(c)
 	if err == nil && who == nil {

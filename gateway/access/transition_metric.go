@@ -9,7 +9,8 @@ import "time"
 // appends in one request.
 const recountEvery = 10 * time.Second
 
-// countOpen counts a request that the node will reject after the transition. A second call does nothing.
+// countOpen counts a request that the node will reject after the transition. A second call does nothing. The session is the
+// request's context, so s.Err is nil for as long as the request lasts.
 func (s *session) countOpen() {
 	if s.recount != nil {
 		return

@@ -14,7 +14,8 @@ import (
 // minMaxAgeMs is the shortest retention time. A smaller number is probably in another unit.
 const minMaxAgeMs = 60_000
 
-// minForgetAfterMs is more than the 24 hours for which a ticket or a change can name a deleted run.
+// minForgetAfterMs is the shortest time after which the cluster may forget a deleted run, so that its id can be used again. For
+// 24 hours, a ticket (a short-lived credential) or a message of the change feed can still name the deleted run.
 const minForgetAfterMs = 24*60*60*1000 + 1
 
 // getRetention is GET /v1/cluster/retention. It returns the newest setting that was acknowledged before the
@@ -49,6 +50,7 @@ func (api *API) setRetention(c *gin.Context) error {
 		}
 		r.ForgetAfterMs = api.Cluster.Retention().ForgetAfterMs
 	}
+	// The audit log records this request also if it succeeds. It changes no object with an id.
 	access.Audited(c, "")
 	if _, err := api.Log.Write(c, event.SetRetention{Retention: r}); err != nil {
 		return err

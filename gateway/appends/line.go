@@ -18,12 +18,13 @@ import (
 // line is one append in the NDJSON body of POST /v1/append. Each line gets one line in the response.
 type line struct {
 	event.Append
-	name []byte // the JSON field that identifies the line in its response: its id, or its number if it has none
-	size int
-	free func() // returns the memory of a large line to its budget; can be nil
+	name []byte // identifies the line in its response: `"id":"a"`, or `"line":3` for a line without an id
+	size int    // the length of the line as it was sent
+	free func() // releases the buffer into which a long line was read; nil for other lines
 
-	// freeAhead is set for a long line that has got room in the node's budget API.readAhead. Such a line counts less for its
-	// stream's limit, so that the stream reads on. The function returns the bytes to that budget.
+	// The node stops reading a request while too many bytes of its lines wait for their results (maxWaitingBytes). One long line
+	// could reach that limit alone. So it counts only with a fraction of its size, if it gets room in the node's budget
+	// API.readAhead. freeAhead is then set, and gives that room back.
 	freeAhead   func()
 	needsReview bool // it resumes an interrupt or lists tool calls, so it must be compared with its thread
 }
@@ -35,22 +36,22 @@ var lineFields = []string{"id", "runId", "events", "runEpoch", "expectedOffset",
 // maxNameBytes is the length limit for the JSON of a line's id.
 const maxNameBytes = 256
 
-// parse reads the line with this number. Like the headers of a single append, the fields say which append this is. If
+// parse reads a line. number is its position in the body. The fields of a line have the job of the headers of a single append. If
 // there is an error, the line has at least its name.
-func (api *API) parse(t rawLine, number int) (*line, error) {
+func (api *API) parse(raw rawLine, number int) (*line, error) {
 	// The fast path for a long line: its events and its other fields are parsed separately.
-	if rest, events := cutEvents(t.bytes); events != nil {
+	if rest, events := cutEvents(raw.bytes); events != nil {
 		// Without free, the bytes are in the reader's buffer, which the next read overwrites.
-		if t.free == nil {
+		if raw.free == nil {
 			events = bytes.Clone(events)
 		}
 		if l, _, err := parseFields(rest, number); err == nil && api.parseEvents(&l.Batch, events) == nil {
-			l.size = len(t.bytes)
+			l.size = len(raw.bytes)
 			return l, nil
 		}
 		// A wrong line is read again as a whole, so that its error does not depend on its length.
 	}
-	l, events, err := parseFields(t.bytes, number)
+	l, events, err := parseFields(raw.bytes, number)
 	if err != nil {
 		return l, err
 	}

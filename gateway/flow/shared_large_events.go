@@ -39,6 +39,7 @@ func (l *Live) AppendEvent(c *gin.Context, buf *[]byte, log string, r *event.Rec
 		*buf = append(*buf, r.Raw...)
 		return nil
 	}
+	// The name of the shared copy is the offset, the kind of response and the run or stream, as in "17 page r1".
 	raw, free := l.Share(r.Offset.String()+" page "+log, r.Raw)
 	defer free()
 	r.Raw = nil
@@ -68,7 +69,7 @@ func (l *Live) Share(name string, raw []byte) (shared []byte, free func()) {
 	defer l.large.mu.Unlock()
 	e := l.large.events[name]
 	if e != nil && !bytes.Equal(e.raw, raw) {
-		return raw, func() {} // not shared: the event was rewritten for this reader, as after a snapshot
+		return raw, func() {} // not shared: this reader gets a rewritten version of the event
 	}
 	if e == nil {
 		e = &largeEvent{raw: raw}

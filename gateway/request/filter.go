@@ -58,6 +58,7 @@ func RefuseFilters(c *gin.Context, applied []string) error {
 		return nil
 	}
 	q := NewQuery(c.Request)
+	// A query that cannot be parsed could hide a filter. That is an error only on a route that has filters.
 	if q.Err != nil && applied != nil {
 		return q.Err
 	}
@@ -143,7 +144,8 @@ func (q *Query) Time(name string) *event.Time {
 	if ms == nil {
 		return nil
 	}
-	// As milliseconds, such a number is early in 1970. The client has probably sent a duration, a date or seconds.
+	// From one minute up to 10^10 ms, the time is in the first months of 1970. The client has then probably sent a duration, a date
+	// or seconds. A smaller number can mean "from the beginning".
 	if *ms >= leastDuration && *ms < mostSeconds {
 		q.Fail(name, misreadReason(int64(*ms)))
 	}

@@ -24,9 +24,9 @@ func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) e
 		switch {
 		case scoped:
 			cmd.Run, err = api.scopedID(ctx, prefix, cmd.Thread, key)
-		// The cluster is still at an older level, but can be upgraded before the command is applied. A retry of the request
-		// could then already have created the run under its scoped id. This marker makes Apply refuse the command in that
-		// case. It uses the field LeaseMs, which a command without a holder does not need.
+		// The cluster is still at an older level, so the id has no scope. But the cluster can be upgraded before the command is
+		// applied, and a retry of the request could then create the run under its scoped id: there would be two runs. The marker
+		// UnscopedID makes Apply refuse this command after an upgrade. It is put into LeaseMs, which is unused without a holder.
 		case cmd.Holder == "":
 			cmd.LeaseMs = event.UnscopedID
 		}
@@ -34,6 +34,7 @@ func (api *API) nameRun(ctx context.Context, cmd *event.CreateRun, key string) e
 			return err
 		}
 	}
+	// The node has chosen this id. So the caller needs a grant only for the run's thread, and none for the id.
 	who.Generated(cmd.Run)
 	return nil
 }
@@ -49,18 +50,19 @@ func (api *API) scopedID(ctx context.Context, prefix string, thread event.Thread
 	case errors.Is(err, event.ErrRunNotFound):
 	case err != nil:
 		return "", err
-	// A run from before the upgrade has this key. It is the request's own run only if its thread gives the same scope. A run
-	// whose thread has the run's own id was created without a thread.
+	// A run from before the upgrade has this key. It is the request's own run only if its thread gives the same scope. The first
+	// condition is for a run that was created without a thread, and so got a thread with the run's own id.
 	case run.ThreadID == event.ThreadID(unscoped) && who.KeyScope("") == scope, who.KeyScope(run.ThreadID) == scope:
 		return unscoped, nil
 	}
+	// The key is new in this scope. With the line break, even an empty scope gives another id than no scope.
 	return keyedID(prefix, "\n"+scope, key), nil
 }
 
-// keyedID returns a ULID after the prefix that follows from the three texts.
+// keyedID returns the prefix, followed by a hash of prefix, scope and key in the form of a ULID.
 func keyedID(prefix, scope, key string) event.RunID {
 	id := ulid.ULID(event.HashKey("run id"+prefix+scope, key))
-	id[0] &= 0x7f // the first character of a ULID holds only three bits of time
+	id[0] &= 0x7f // the ULID then begins with a digit from 0 to 3
 	return event.RunID(prefix + id.String())
 }
 

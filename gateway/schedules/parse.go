@@ -24,6 +24,7 @@ const maxTextBytes = 512
 
 // parseSchedule reads the request object. It rejects all that would fail later, when nobody gets the error.
 func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, error) {
+	// o keeps the first error of all these reads in o.Err. Term reads milliseconds, or -1 for "for ever".
 	cmd := &event.PutSchedule{ID: id, Plan: event.SchedulePlan{
 		Cron: o.Text("cron", maxTextBytes), Zone: "UTC",
 		Input: o.Raw("input", gjson.Result.IsObject, "an object"), Metadata: o.Raw("metadata", gjson.Result.IsObject, "an object"),
@@ -69,6 +70,7 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 	if reason := walk.Take(&run.Started.Header); reason != "" {
 		return response.Invalid("body", "input", "cannot begin a run: "+reason)
 	}
+	// Answers are the decisions about interrupts in the input's field resume.
 	if d := run.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
 		return response.Invalid("body", "input", "cannot have resume, because the run of a schedule begins a new thread")
 	}

@@ -49,11 +49,11 @@ func (u *usage) add(object json.RawMessage) {
 	u.Reasoning, u.CachedRead, u.CachedWrite = u.Reasoning+t.Thought, u.CachedRead+t.CachedRead, u.CachedWrite+t.CachedWrite
 }
 
-// usageFields returns the field `usage` for the end of a turn, or nil if the agent has reported no tokens. response is
-// the agent's response to the prompt, if there is one.
+// usageFields returns the name and the value of the field `usage` for the event that ends a turn, or nil if the agent has
+// reported no tokens. response is the agent's response to the prompt, if there is one.
 func (s *Scribe) usageFields(response json.RawMessage) []any {
 	var u usage
-	// The counts in the response have priority. Without them, use the sum of what the turn's message chunks have reported.
+	// The counts in the response have priority. Without them, use s.used: the sum of what the turn's chunks have reported.
 	if u.add(response); u.Total == 0 {
 		u = s.used
 	}

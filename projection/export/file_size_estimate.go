@@ -10,7 +10,8 @@ import (
 // characters of text would use as much of the model's context as such a file.
 
 // The estimates of [File.Chars] assume four characters for a token. Providers count about 1,500 tokens for a page, 32 for a
-// second of audio, and 300 for a second of video.
+// second of audio, and 300 for a second of video. The "bytes per char" say how many bytes of a file count as one character of
+// text. WAV is not compressed, so it has more bytes for each second than other audio.
 const (
 	pageChars            = 6000
 	documentBytesPerChar = 50
@@ -33,6 +34,7 @@ type File struct {
 func FileOf(raw []byte) (f File, ok bool) {
 	f.head = decodePartWith(raw, func(encoded string) []byte {
 		f.encoded = encoded
+		// A file can be large, so only its first 16 characters of base64 are decoded.
 		return fromBase64(encoded[:min(len(encoded), 16)])
 	})
 	if f.encoded != "" {
@@ -58,10 +60,12 @@ func (f File) Note() string {
 	return "[left out: " + f.head.description() + "]"
 }
 
-// IsSentIn reports whether a prompt in the format has the file, and not a note.
+// IsSentIn reports whether a prompt in the format has the file itself. Otherwise the provider cannot read it, and gets a
+// [File.Note].
 func (f File) IsSentIn(format Format) bool {
 	switch {
 	case format == FormatAnthropic:
+		// A file that Anthropic accepts becomes a content block with a source.
 		return blocks([]part{f.head})[0].Source != nil
 	case format == FormatResponses && f.head.isChatAudio():
 		return false
@@ -73,7 +77,7 @@ func (f File) IsSentIn(format Format) bool {
 func (f File) Bytes() int { return len(f.encoded) }
 
 // Chars estimates the length of a text that takes as much of a model's context as the file. The prompts of open runs depend on
-// it, so another estimate needs a new level.
+// it, and all nodes must agree on them. So a change of the estimate needs a new cluster level ([event.Level]).
 func (f File) Chars() int {
 	switch {
 	case f.encoded != "":

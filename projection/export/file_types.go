@@ -8,7 +8,8 @@ import (
 
 // Providers need the MIME type of an attachment, or the extension of its name. This file derives each from the other.
 
-// documentTypes has the types of the documents that Responses reads, by their extensions. No type appears twice.
+// documentTypes has the MIME types of the documents that OpenAI's Responses API reads, by their extensions. No type appears
+// twice.
 var documentTypes = map[string]string{
 	".pdf":  "application/pdf",
 	".rtf":  "application/rtf",
@@ -21,7 +22,8 @@ var documentTypes = map[string]string{
 	".pptx": "application/vnd.openxmlformats-officedocument.presentationml.presentation",
 }
 
-// typesByKind has the types of each kind of part by their extensions. The empty extension stands for all others.
+// typesByKind has the MIME types for each kind of content part of a message, by their extensions. The empty extension stands for
+// all others.
 var typesByKind = map[string]map[string]string{
 	"document": documentTypes,
 	"image":    {"": "image/jpeg", ".png": "image/png", ".gif": "image/gif", ".webp": "image/webp", ".heic": "image/heic", ".heif": "image/heif"},

@@ -17,7 +17,7 @@ import (
 func Markdown(kind, id string, messages []json.RawMessage) []byte {
 	all := decode(messages)
 	results := map[string][]*message{} // those that were not written yet, by the id of their call
-	made := map[string]bool{}
+	made := map[string]bool{}          // the ids of all calls. A result without its call is written on its own
 	for i, m := range all {
 		if m.role == "tool" {
 			results[m.callID] = append(results[m.callID], &all[i])
@@ -63,6 +63,7 @@ func (d *document) message(m *message) {
 		heading += " " + codeSpan(name)
 	}
 	parts := m.parts()
+	// A message with content always gets its heading. A message with only tool calls gets it unless the last heading was the same.
 	if len(parts) > 0 || scan.IsObject(m.content) || len(m.calls) > 0 && heading != d.heading {
 		d.block("## " + heading)
 		d.heading = heading
@@ -162,6 +163,13 @@ func printable(s string) string {
 	}, strings.ReplaceAll(s, "\r\n", "\n"))
 }
 
+// The patterns of isSelfContained. A span is inline code, and NUL (\x00) stands for a span that was cut out of the line.
+//
+//	openingFence   the line that begins a code block, with its indentation and its fence
+//	simpleSpan     `code` in single backticks, without a "|", which would split it in a table
+//	htmlStart      the beginning of a tag, a comment or a declaration
+//	autolink       <https://example.com>, which looks like a tag and is none
+//	plainTarget    the ](path) of a link, without a title, a span or special characters
 var (
 	openingFence = regexp.MustCompile("^( {0,3})(```+|~~~+)[^`]*$")
 	simpleSpan   = regexp.MustCompile("`[^`|]+`")
@@ -184,17 +192,21 @@ func isSelfContained(text string) bool {
 				indent, fence = open[1], open[2]
 				continue
 			}
+			// HTML in inline code is harmless, so the spans are cut out before the search for HTML. That is safe only while simple is
+			// true. After that, it is not certain what is code, and the whole line is searched.
 			outside := simpleSpan.ReplaceAllString(line, "\x00") // NUL marks inline code, because the text has no control characters
 			simple = simple && !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
 			simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``")
 			if !simple {
 				outside = line
 			}
+			// A fence that openingFence has not matched can still begin a code block, for example in a list or a quote.
 			if strings.Contains(line, "```") || strings.Contains(line, "~~~") || htmlStart.MatchString(autolink.ReplaceAllString(outside, " ")) {
 				return false
 			}
 		case strings.TrimRight(line, " ") == indent+fence:
 			fence = ""
+		// In a code block: the line begins like the closing fence but differs from it, or it has text with less indentation.
 		case strings.HasPrefix(strings.TrimSpace(line), fence), !strings.HasPrefix(line, indent) && strings.Trim(line, " ") != "":
 			return false // inside a list, such a line can end the block
 		}

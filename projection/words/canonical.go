@@ -13,8 +13,8 @@ import (
 // caseFold has no state, so all goroutines can share it.
 var caseFold = cases.Fold()
 
-// pieceBytes is the approximate size of the pieces in which text is converted if its characters are not plain. A position in the
-// canonical form can be traced back only to the beginning of its piece.
+// Most characters are "plain": they can be converted one by one (see [plainForm]). Other text is converted in pieces, and
+// pieceBytes is their approximate size. A position in the canonical form can be traced back only to the beginning of its piece.
 const pieceBytes = 32
 
 // canonical appends to buf the form in which texts are compared: NFKC, without case and invisible characters, with the quotes and
@@ -92,7 +92,8 @@ func plainForm(char []byte) rune {
 
 func endsWith(b []byte, c byte) bool { return len(b) > 0 && b[len(b)-1] == c }
 
-// partEnd returns the end of the first part of a text that is converted at once. No characters combine across this end.
+// partEnd returns the end of the first part of a text. Callers convert a long text in parts of about 8 KiB, so that they can
+// pause between them. A part can have many pieces. No characters combine across its end.
 func partEnd(text []byte) int {
 	const partBytes = 8 << 10
 	from := partBytes
@@ -118,10 +119,11 @@ func pieceEnd(text []byte, from int) int {
 // appendPiece appends the canonical form of a piece. Case is folded in the decomposed form, as in the compatibility
 // caseless match of the Unicode Standard, section 3.13.
 func appendPiece(out, piece []byte) []byte {
+	// From the inside out: decompose, fold the case, replace typographic characters, merge the Turkish i's, and compose again.
 	folded := norm.NFKC.Bytes(dropDots(bytes.Map(typed, caseFold.Bytes(norm.NFKD.Bytes(piece)))))
 	for _, r := range string(folded) {
 		if !unicode.IsSpace(r) {
-			out = utf8.AppendRune(out, unicode.ToLower(r)) // Fold swaps the two cases of Cherokee
+			out = utf8.AppendRune(out, unicode.ToLower(r)) // ToLower is for Cherokee, whose two cases Fold only swaps
 		} else if !endsWith(out, ' ') {
 			out = append(out, ' ')
 		}

@@ -54,6 +54,7 @@ func twins(dir string) durable.Twins { return durable.Twins{Path: filepath.Join(
 
 // Read returns the directory's identity. [fs.ErrNotExist]: it has none yet.
 func Read(dir string) (id Identity, err error) {
+	// Unlike the twins' Read, Peek repairs nothing, so the directory stays unchanged.
 	b, err := twins(dir).Peek()
 	if errors.Is(err, durable.ErrMissing) || errors.Is(err, durable.ErrDamaged) {
 		// An older version has written only node.json, or both copies are damaged.
@@ -89,9 +90,9 @@ func (id Identity) write(dir string) error {
 	if err != nil {
 		return err
 	}
-	r := twins(dir)
-	if have, err := r.Read(); err != nil || !bytes.Equal(have, b) {
-		if err := r.Write(b); err != nil {
+	copies := twins(dir)
+	if have, err := copies.Read(); err != nil || !bytes.Equal(have, b) {
+		if err := copies.Write(b); err != nil {
 			return err
 		}
 	}

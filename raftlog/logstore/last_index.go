@@ -46,7 +46,8 @@ func (m *logMark) set(index uint64) error {
 	return err
 }
 
-// lower lowers the mark to at most index, durably.
+// lower lowers the mark to at most index, before the end of the log is deleted. It syncs, because the mark must never be too
+// high.
 func (m *logMark) lower(index uint64) error {
 	if m.index <= index {
 		return nil

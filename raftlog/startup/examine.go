@@ -9,7 +9,7 @@ import (
 )
 
 // Examine reads the whole log and the newest snapshot. It decides how a node continues with them and with a state
-// that includes the entries up to applied. It changes nothing.
+// that includes the entries up to applied. f has the indexes that it has found, and how is the decision. It changes nothing.
 func Examine(applied uint64, stores *logstore.Stores, snapshots *snapshot.Store) (f Found, how How, err error) {
 	f.Applied = applied
 	newest, err := snapshots.Newest()
@@ -22,7 +22,7 @@ func Examine(applied uint64, stores *logstore.Stores, snapshots *snapshot.Store)
 			return f, Refuse, err
 		}
 	}
-	f.Take(newest)
+	f.Take(newest) // sets f.Snapshot and the other fields about the snapshot
 	if f.First, err = stores.Log.FirstIndex(); err != nil {
 		return f, Refuse, fmt.Errorf("read the log's bounds: %w", err)
 	}
@@ -33,6 +33,7 @@ func Examine(applied uint64, stores *logstore.Stores, snapshots *snapshot.Store)
 	if !stores.Votes.Known() && (f.Applied > 0 || f.Snapshot > 0 || f.Last > 0) {
 		return f, Refuse, fmt.Errorf("%w: there is no file with them", damage.ErrVote)
 	}
+	// Check looks for damaged or lost entries. The log need not have those that the snapshot includes.
 	if err := stores.Log.Check(f.Snapshot); err != nil {
 		return f, Refuse, err
 	}

@@ -36,16 +36,16 @@ const endpointVariable = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 func endpointSetting(base string, logger *slog.Logger) (*url.URL, error) {
 	u, err := url.Parse(base)
 	if err != nil {
-		return nil, errors.New("the URL of the collector is invalid") // err would quote it
+		return nil, errors.New("the URL of the collector is invalid") // err would quote the URL, which can have a password
 	}
 	u.Path = strings.TrimSuffix(strings.TrimSuffix(u.Path, "/"), "/v1/traces") + "/v1/traces"
 	named := strings.TrimSpace(os.Getenv(endpointVariable))
-	switch own, err := url.Parse(named); {
+	switch fromEnv, err := url.Parse(named); {
 	case named == "":
-	case err != nil || own.Host != u.Host:
+	case err != nil || fromEnv.Host != u.Host:
 		logger.Warn(endpointVariable+" is ignored, because it is not a URL with the host and port of --traces", "host", u.Host)
-	case own.Path != "":
-		u.Path, u.RawPath, u.RawQuery = own.Path, own.RawPath, cmp.Or(own.RawQuery, u.RawQuery)
+	case fromEnv.Path != "":
+		u.Path, u.RawPath, u.RawQuery = fromEnv.Path, fromEnv.RawPath, cmp.Or(fromEnv.RawQuery, u.RawQuery)
 	}
 	return u, nil
 }

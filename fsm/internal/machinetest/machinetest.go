@@ -36,8 +36,8 @@ type Machine struct {
 	Config fsm.Config
 }
 
-// Config returns settings with which the flusher works only when the test tells it to. Without a directory, the machine is
-// in memory.
+// Config returns settings with which the flusher works only when the test tells it to. The sizes are small, so that short runs
+// already get checkpoints and overflow the cache. Without a directory, the machine is in memory.
 func Config(dir string) fsm.Config {
 	return fsm.Config{Dir: dir, InMemory: dir == "", FlushInterval: time.Hour, CheckpointBytes: 2000, TailCacheBytes: 4 << 10,
 		ScanTime: time.Hour, FlushTimeout: time.Hour, Fatal: func(err error) { panic(err) }}
@@ -56,7 +56,7 @@ func OpenWith(t TB, cfg fsm.Config) *Machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A function of fsm that returned the state would make all of it public.
+	// Read the private field by reflection, because a function of fsm that returned the state would make all of it public.
 	field := reflect.ValueOf(m).Elem().FieldByName("state")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*state.State]() {
 		t.Fatal("fsm.Machine has no field state of type *state.State")

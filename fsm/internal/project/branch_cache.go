@@ -13,9 +13,11 @@ import (
 )
 
 // The transcript of a thread's newest branch is cached, so that each turn of a chat processes only the new events. A branch is
-// the runs that lead to one run, its head. The cached transcript ends at a cursor, and can only move forward.
+// the runs that lead to one run, its head. The cached transcript ends at a cursor, and can only move forward. A cursor is a run's
+// ordinal, which is its position in the thread from 0, and an offset in that run.
 
-// maxLaterRuns is how many runs after the head of a cached branch are read to continue it. A full queue has fewer.
+// maxLaterRuns is how many runs after the head of a cached branch are read to continue it. It is above [event.MaxQueuedRuns], so
+// a thread with a full queue can still use the cache.
 const maxLaterRuns = 128
 
 // BranchTranscript is [ProjectionReader.FoldBranch] for a transcript that is only read. Each turn of a chat does that several times,
@@ -52,6 +54,8 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	release = func() { cache.release(key, t) }
 	// First try to continue the cached transcript. It must be valid, and must not be beyond the wanted end.
 	if t.deleted == deleted && t.fold != nil && !t.isBeyond(end) {
+		// reserve gets the memory for the response. If this read must wait for memory, stall tells the readers that wait for the
+		// entry's lock to give up, and to do without the cache.
 		ctx := memory.OnWait(ctx, t.lock.stall)
 		if err := t.reserve(ctx); err != nil {
 			release()
@@ -75,6 +79,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	// A valid transcript that ends later stays in the cache. If a run was deleted meanwhile, the next reader finds another
 	// count of deleted runs, and computes the branch again.
 	if t.deleted != deleted || t.fold == nil || !t.isBeyond(end) {
+		// begun says that the fold has already begun the run at the cursor.
 		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
 		t.branch = cachedBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
 	}
@@ -105,6 +110,7 @@ func (t *threadTranscript) isBeyond(end event.ThreadCursor) bool {
 func isCacheable(all, chain []*state.RunRead) bool {
 	head := chain[len(chain)-1]
 	at := slices.Index(all, head)
+	// turns has the runs up to the head in the order of the conversation, without those that are queued or were skipped.
 	turns := inTurnOrder(runsInHistory(all[:at+1], ""))
 	// The three conditions: the head is the last turn of the history up to it, all runs before it have ended, and no run of
 	// the chain was created after the head.
@@ -136,6 +142,7 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 		if i > 0 {
 			t.at, t.begun = event.ThreadCursor{Ordinal: s.Run.Ordinal}, false
 		}
+		// A read from the archive is slow, so the readers that wait for the entry's lock then give up.
 		t.stallIfArchived(s)
 		if err := t.extend(ctx, s, to); err != nil {
 			return false, err
@@ -160,6 +167,7 @@ func (b *cachedBranch) continuation(later []*state.RunRead, id event.RunID) []*s
 	if b.missing != "" && slices.ContainsFunc(b.runs, func(r projection.ThreadRun) bool { return r.RunID == b.missing }) {
 		return nil
 	}
+	// Go back from the run id through its predecessors. With true, these are not only the parents that runs name: see branch.go.
 	chain, _ := chainTo(later, id, true)
 	chain = runsInHistory(chain, id)
 	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]

@@ -12,6 +12,7 @@ import (
 // cleanup has begun, and whether the interrupts that it resumed open again.
 //
 // Each call has its own thread, and the first child has that thread's id. A run with the status waiting has ended with an interrupt.
+// The runs of a call have a Dispatch.Caller: the run that has made the call. Results named ended say whether the call has ended.
 
 // FindCall returns the run that decides the call with that thread. This is the child or, after an interrupt, the run that
 // resumes it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
@@ -37,8 +38,8 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 				return r, ended, err
 			}
 		}
-		// r has resumed an interrupt and did not succeed. So the interrupt opened again, and a later run can have resumed
-		// it.
+		// r has resumed an interrupt and did not succeed. So the interrupt opened again, and a later run can have resumed it. Below
+		// LevelEndings, the call does not follow such a run. If there is none, findResumingRun returns r itself.
 		if ReopensInterrupts(r) && s.Roster.Load().Level >= event.LevelEndings {
 			next, _, err := findResumingRun(s, r)
 			if next == nil || err != nil {
@@ -49,7 +50,8 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 				continue
 			}
 		}
-		// An interrupted child has not ended its call, unless the cluster has stopped it.
+		// A run that has not failed decides the call. If it has ended with an interrupt, the call stays open, unless the cluster has
+		// closed that interrupt. Dispatch.Stop then has the reason.
 		if !r.Failed() {
 			return r, r.Ended() && (r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone), nil
 		}
@@ -74,8 +76,8 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 			continue
 		}
 		var next *stored.Run
-		// Skip runs that are no part of the call, such as a user's message in the child's thread, and queued or skipped
-		// runs.
+		// Skip runs that are no part of the call: those without a caller, such as a user's message in the child's thread, and those
+		// that are queued or were skipped (Unheard).
 		if next, err = s.RunOf(p.SID); err != nil || next.Dispatch.OrZero().Caller == "" || next.Dispatch.Unheard() {
 			continue
 		}
@@ -92,8 +94,9 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 	return r, false, err
 }
 
-// CleanedUp reports whether a host has got a deferred child of a run that did not succeed. The results of the run's steps can then
-// describe things that are gone. Apply and readers use it, so that they agree.
+// CleanedUp reports whether the cleanup of a run that did not succeed has begun: a host has got one of its deferred children.
+// These are children that start only after the run's end, for example to undo its effects. The results of the run's steps can
+// then describe things that are gone. Apply and readers use it, so that they agree.
 func CleanedUp(s *State, r *stored.Run) bool {
 	// Cleanups is the number of deferred children that the run's end has made ready. If fewer still wait, a host has got one.
 	cleanups := r.Dispatch.OrZero().Cleanups

@@ -10,7 +10,8 @@ import (
 )
 
 // This file wakes the readers that wait for a change. A "follower" is such a reader, for example a live tail, and not a follower
-// in Raft. It can watch a run, and under special names also a thread, a stream, a lock and more: see [WatchedLock].
+// in Raft. It can watch a run, and under special names also a thread, a stream, a lock and more: see [WatchedLock]. If one name
+// has many followers, they are woken in batches: see [group].
 
 // Watch wakes a follower of one run. The signal contains no data, and the follower reads from its own offset. So a
 // missed or repeated signal does no harm. Create the watch before you read.
@@ -123,7 +124,7 @@ func (ws *Watches) remove(w *Watch) {
 type WakeList struct {
 	Names   []event.RunID // of runs, or from functions such as [WatchedLock]
 	Threads []event.ThreadID
-	Changes bool // the stream of changes has new messages
+	Changes bool // the cluster's change feed has new messages
 	// Delayed has the runs that have got only step records. Their watches are woken within [stepRecordDelay].
 	Delayed []ThreadRun
 }
@@ -140,6 +141,7 @@ const stepRecordDelay = 100 * time.Millisecond
 
 // Wake wakes the watches of the list.
 func (ws *Watches) Wake(list WakeList) {
+	// Threads needs no test, because a thread is listed only together with one of its runs in Names.
 	if len(list.Names) == 0 && len(list.Delayed) == 0 && !list.Changes {
 		return
 	}

@@ -18,7 +18,8 @@ type Route struct {
 	FreeQuery bool
 	// Resumes says that the route reads Last-Event-ID, and so also knows [LastEventIDs].
 	Resumes bool
-	// Producer is set for an append. It names what makes a retry safe, which Idempotency-Key does not.
+	// Producer is set for an append, which ignores the header Idempotency-Key. It is the text with which an error says
+	// what to send instead, such as "the headers Producer-Id, Producer-Epoch and Producer-Seq".
 	Producer string
 }
 
@@ -34,7 +35,7 @@ func (r *Route) hasParameter(method, name string) bool {
 	switch {
 	case name == "ticket": // the credential of a read
 		return method == http.MethodGet || method == http.MethodHead
-	case name == "clientLevel": // stands for a header
+	case name == "clientLevel": // the level of the client's package; any route accepts it instead of the header
 		return true
 	case strings.HasPrefix(name, Label+"."):
 		return slices.Contains(r.Query, Label)

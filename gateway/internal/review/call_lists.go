@@ -7,8 +7,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Some events, such as a snapshot of messages, list tool calls again. An open run could use one to change a call whose
-// approval already waits in a later run of the thread. This file prevents that.
+// Run A of a thread is open. Run B is queued behind it, and has a user's approval of a tool call. A could now change that call,
+// for example with a MESSAGES_SNAPSHOT that has other arguments for it, and B would execute what the user has never seen. This
+// file prevents that. It checks the events that "list calls": those that can put whole calls into a transcript
+// ([event.ListsCalls]).
 
 // reviewCallLists rejects an append whose messages change a call that a later run has approved. Otherwise it stamps the events
 // with the version of the thread that it has checked (an [event.Review]). Apply refuses them if that version is outdated.
@@ -19,6 +21,7 @@ func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error
 		return err
 	}
 	var review event.Review
+	// The review reads the thread's transcript, so admit runs it within the node's memory budget for such reads.
 	err = p.admit(ctx, func(ctx context.Context) (err error) {
 		review, err = p.Reader.ReviewCallLists(ctx, thread, run, events)
 		return err
@@ -34,6 +37,7 @@ func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error
 	return nil
 }
 
+// listCalls reports whether any of the events lists calls.
 func listCalls(events []event.Event) bool {
 	for n := range events {
 		if event.ListsCalls(&events[n]) {
@@ -43,9 +47,9 @@ func listCalls(events []event.Event) bool {
 	return false
 }
 
-// threadAtRisk returns the thread of a run if the events list calls, and an approval waits behind the run. Some frameworks
-// write a snapshot in each turn, so this check must be cheap: it waits neither for the leader nor for a slot for folds. If
-// it misses an approval, Apply notices that.
+// threadAtRisk returns the thread of a run if the events list calls, and a later run with an approval waits for this run.
+// Otherwise it returns "". Some frameworks write a snapshot in each turn, so this check must be cheap: it waits neither for the
+// leader nor for the memory budget. If it misses an approval, Apply notices that.
 func (p *Proposer) threadAtRisk(ctx context.Context, run event.RunID, events []event.Event) (event.ThreadID, error) {
 	if !listCalls(events) {
 		return "", nil

@@ -14,8 +14,8 @@ import (
 )
 
 // The adapter for TanStack AI stores chats and interrupts in plain streams (js/src/tanstack). This file decodes the names of these
-// streams, so that the job can find those of a thread. It also deletes the pointers to a thread's interrupts, and reports chats whose
-// owner is unclear. A store is the set of streams whose names have the same text before "tanstack:".
+// streams, so that an erasure ([Job]) can find those of a thread. It also deletes the pointers to a thread's interrupts, and
+// reports chats whose owner is unclear. A store is the set of streams whose names have the same text before "tanstack:".
 
 // The kinds of these streams.
 const (
@@ -56,6 +56,7 @@ func (n storeName) thread() string {
 	if n.kind != kindMessages && n.kind != kindInterrupts {
 		return ""
 	}
+	// In the cluster, the id always begins with the tenant. In the stream's name, it may or may not.
 	tenant := event.Tenant(n.store)
 	return tenant + strings.TrimPrefix(n.id, tenant)
 }
@@ -63,7 +64,7 @@ func (n storeName) thread() string {
 // deletePointers deletes the pointers that lead to the thread of a stream of interrupts. The name of a pointer has only the id of an
 // interrupt or of a run, and its content is the thread's id. So the job reads the stream of interrupts to learn these ids.
 func (j *Job) deletePointers(ctx context.Context, interrupts event.StreamName, pointers map[storeName]event.StreamName) error {
-	of := parseStoreName(interrupts)
+	source := parseStoreName(interrupts)
 	changes, err := readValues[struct {
 		InterruptID string
 		Created     struct{ RunID string }
@@ -72,12 +73,12 @@ func (j *Job) deletePointers(ctx context.Context, interrupts event.StreamName, p
 		return err
 	}
 	for _, c := range changes {
-		for _, n := range []storeName{{of.store, kindInterrupt, c.InterruptID}, {of.store, kindInterruptsOfRun, c.Created.RunID}} {
+		for _, n := range []storeName{{source.store, kindInterrupt, c.InterruptID}, {source.store, kindInterruptsOfRun, c.Created.RunID}} {
 			if pointers[n] == "" {
 				continue
 			}
 			thread, err := readValues[string](ctx, j, pointers[n])
-			if len(thread) > 0 && thread[0] == of.id { // another thread can have an interrupt with the same id
+			if len(thread) > 0 && thread[0] == source.id { // another thread can have an interrupt with the same id
 				err = j.Client.DeleteStream(ctx, pointers[n])
 			}
 			if err != nil {
@@ -108,6 +109,7 @@ func readValues[T any](ctx context.Context, j *Job, name event.StreamName) (valu
 // chat is another user's, and the erasure counts as incomplete.
 func (j *Job) reportNamesakes(ctx context.Context, tenant string, names []event.StreamName, report *Report) {
 	text := fmt.Sprintf("the store %q keeps %s. Unless that is another tenant, also erase the prefix %q", tenant, listOf(names), tenant+j.Prefix)
+	// The loop only asks whether there is any thread. A list that fails counts as an empty one.
 	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1, Read: client.Read{Linearizable: true}}) {
 		if err == nil {
 			report.warn("For TanStack AI, %s.", text)
