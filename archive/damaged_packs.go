@@ -12,9 +12,12 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// A pack is damaged if its object is missing or was changed. This file has the leader's two jobs for such a pack. It moves the
-// runs that can still be read to a new pack. And it erases deleted runs: normally a pack with deleted runs (a stale pack) is
-// replaced by a new one, but a damaged pack must stay, so the deleted runs in it are overwritten with zeros.
+// A pack is an object in the bucket with many ended runs. Beside it are files that are derived from it: Parquet tables and a
+// search index. A pack is damaged if its object is missing or was changed. The leader has two jobs for such a pack:
+//
+//   - It moves the runs that can still be read to a new pack.
+//   - It erases deleted runs, which means that their bytes leave the bucket. Normally a pack with deleted runs (a stale pack)
+//     is replaced by a new one. But a damaged pack must stay, so the deleted runs in it are overwritten with zeros.
 
 // repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.
 func (s *session) repairDamaged(ctx context.Context) error {
@@ -36,7 +39,9 @@ func (s *session) repairPack(ctx context.Context, id event.PackID) error {
 	case err == nil:
 		s.logger.Info("a pack of the archive is intact again", "pack", packPath(id))
 		s.clearDamaged(id)
-		signal(s.leftovers) // the pack may have lost its tables, and a comparison with a listing writes them again
+		// The pack's tables may have been deleted. The signal starts a comparison with a listing of the bucket, which writes
+		// them again.
+		signal(s.leftovers)
 	}
 	return err
 }
@@ -78,7 +83,8 @@ func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased u
 	return left, first
 }
 
-// zeroDeletedRuns overwrites the runs that have left a damaged pack with zeros, and deletes the pack's tables.
+// zeroDeletedRuns overwrites those runs in a damaged pack with zeros that were deleted or have moved to another pack. It also
+// deletes the files that are derived from the pack.
 //
 // The damaged runs keep their bytes and their position, and the state keeps the pack's original SHA-256. So the pack still fails
 // its check, and nodes that have local copies of these runs do not drop them. An operator can also still put the original object
@@ -91,7 +97,7 @@ func (s *session) zeroDeletedRuns(ctx context.Context, pack *fsm.Pack) error {
 	if !s.awaitBackup(ctx) { // otherwise a restored cluster could need more of the pack than this one
 		return errors.New("the backup is behind")
 	}
-	var found []byte
+	var found []byte // the object as it is in the bucket. Empty if it is missing or was not read
 	// If the needed blocks fill the whole pack, there is nothing to overwrite, and the pack is not read. That matters for a pack
 	// with a single run, which can be larger than the memory.
 	if !fsm.FillPack(needed, *pack) {

@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// A pack never changes. To remove deleted runs from it, the leader copies its other runs to a new pack. The same rewrite saves
-// the runs of a damaged pack, and moves inherited packs to the cluster's own folder.
+// A pack is an object in the bucket with many ended runs, and never changes. To remove deleted runs from it, the leader copies
+// its other runs to a new pack. The same rewrite saves the runs of a damaged pack, and moves inherited packs to the cluster's
+// own folder.
 //
 // A pack is stale if one of its runs was deleted or changed (StaleSince is set). It is retired when all its runs have left it
 // (RetiredAt is set).
@@ -19,8 +20,9 @@ import (
 // inherited reports whether a pack is in the folder of the cluster from whose backup this one was restored.
 func (l *leader) inherited(pack *fsm.Pack) bool { return pack.ID.Cluster != l.cluster }
 
-// unreadPacks lets a loop over packs continue when one of them exists but cannot be read. A lifecycle rule can have moved
-// just this one to cold storage. If the whole bucket is down, the check of the owner fails first.
+// unreadPacks lets a loop over packs continue when one of them exists but cannot be read. A lifecycle rule of the bucket can
+// have moved just this one to cold storage. If the whole bucket is down, another request fails first: the leader's check
+// that it still owns the folder.
 type unreadPacks struct{ first error }
 
 // skip returns nil for the error of such a pack, and keeps the first one. It returns all other errors.
@@ -116,13 +118,14 @@ func (s *session) rewrite(ctx context.Context, id event.PackID) error {
 	})
 }
 
-// copyReadable returns a new pack with those runs of a pack that can be read. The caller closes it.
+// copyReadable returns a draft, a new pack that is not uploaded yet, with those runs of a pack that can be read. The caller
+// closes it.
 func (s *session) copyReadable(ctx context.Context, pack *fsm.Pack) (*draft, error) {
 	runs, err := s.State.PackRuns(ctx, pack.ID)
 	if err != nil {
 		return nil, err
 	}
-	ctx = s.withPackIfSmall(ctx, pack)
+	ctx = s.withPackIfSmall(ctx, pack) // a small pack is downloaded once for all its runs
 	d, err := s.newDraft()
 	for i := 0; err == nil && i < len(runs); {
 		switch err = d.add(ctx, runs[i]); {

@@ -31,8 +31,8 @@ const (
 type Header struct {
 	Type Type
 	// ID is the id of the event's subject: messageId for TEXT_*, REASONING_* and ACTIVITY_*, toolCallId for
-	// TOOL_CALL_*, stepName for STEP_*, subagentRunId for SUBAGENT_*. A CUSTOM event has its name here only if that is
-	// [TakenEventName].
+	// TOOL_CALL_*, stepName for STEP_*, subagentRunId for SUBAGENT_*. Of the CUSTOM events, only one has its name here:
+	// [TakenEventName], which brings the messages of a queued run into this run.
 	ID string
 	// MessageID is the id of the message that a TOOL_CALL_RESULT creates.
 	MessageID string
@@ -47,8 +47,9 @@ type Header struct {
 	Outcome Outcome
 	// Dialogue lists the interrupts that a RUN_STARTED resumes or a RUN_FINISHED raises. nil means none.
 	Dialogue *Dialogue
-	// CallsReview is the [Review] of an event for which [ListsCalls] is true. The node that proposes the event sets it if an
-	// approval waits behind the event's run.
+	// CallsReview is for an event that can put whole tool calls into the transcript ([ListsCalls]), and so could replace an
+	// approved call. If an approval waits behind the event's run, the node that proposes the event checks this first.
+	// CallsReview is the version of the thread at that check: see [Review].
 	CallsReview Review
 	// Named reports that a TOOL_CALL_CHUNK carries a toolCallName.
 	Named bool

@@ -7,7 +7,8 @@ package event
 // and only increase.
 type Level uint64
 
-// The levels. A new command kind gets a new level.
+// The levels. A "kind" is the number of a type of command ([Kind]), and a new kind gets a new level. The table in
+// docs/reference/compatibility.md links each feature to its description.
 const (
 	// LevelRuns has runs, leases, cancels and locks.
 	LevelRuns Level = 1
@@ -29,32 +30,38 @@ const (
 	// cancel ends a waiting run at once.
 	LevelClaims Level = 8
 	// LevelRetries adds the kinds from 100 on: retries, the metadata of threads, and who has created a run. From this level
-	// on, interrupts can expire or need write.
+	// on, an interrupt can expire, or require the permission write for its decision.
 	LevelRetries Level = 9
 	// LevelEndings adds the kinds from 120 on: timeouts, deferred children, and names that belong to a tenant. From this level
 	// on, a cancel reaches all descendants of a run, and retention keeps what an interrupt or a caller still needs.
 	LevelEndings Level = 10
 	// LevelJobs adds the kinds from 140 on: priorities, runs that keep waiting, the settings of agents, and schedules. From this
-	// level on, a run that is lost before its first host says so.
+	// level on, a run that is lost before any host has got it says so in its terminal event.
 	LevelJobs Level = 11
 	// LevelChanges adds the kinds from 170 on: conditions, forgotten ids, and cancels of interrupts. From this level on,
 	// the changes of runs include deletions, purges and patches.
 	LevelChanges Level = 12
-	// LevelLifetimes adds the kinds from 200 on: writes that only create. From this level on, an [Era] has a time, so that epochs,
-	// wakes and ETags differ from those that its restore has lost. A call goes on or ends when its child's interrupt is replaced.
-	// An interrupt can expect an approval. A run can exceed the concurrency of its agent to free its limit.
+	// LevelLifetimes adds the kinds from 200 on: writes that only create. From this level on:
+	//
+	//   - An [Era] has a time. So the epochs, wakes and ETags after a restore differ from those that the restore has lost.
+	//   - If a later interrupt replaces that of a child run, the parent's call of this child goes on or ends.
+	//   - An interrupt can expect an approval.
+	//   - A run can exceed the concurrency of its agent, so that it can free its slot in a limit.
 	LevelLifetimes Level = 13
-	// LevelConversations adds the [Review] of decisions. From this level on, an open run cannot replace a call that is approved.
-	// The prompts and summaries of runs that begin at this level weigh files and reasoning.
-	// An interrupt that an edit has cancelled does not open again.
-	// It also adds the kind 210, a [CompressedAppend].
+	// LevelConversations adds the [Review] of decisions, and the kind 210, a [CompressedAppend]. From this level on:
+	//
+	//   - An open run cannot replace a tool call that is approved.
+	//   - For new runs, files and reasoning count in the size of prompts and summaries.
+	//   - An interrupt that an edit has cancelled does not open again.
 	LevelConversations Level = 14
-	// LevelIdleRuns lets runs that have done nothing block less. It adds no kind.
+	// LevelIdleRuns is about runs that have done nothing: they block no approval, and a forced retry can pass over them. It adds
+	// no kind.
 	LevelIdleRuns Level = 15
 	// LevelSnapshotOrder gives the hosts of runs that begin at this level their messages in the order of a MESSAGES_SNAPSHOT.
 	// It adds no kind.
 	LevelSnapshotOrder Level = 16
-	// LevelCancelCauses lets new retries undo a cancel with the failure that has caused it: see [RetryNote.ByCancel].
+	// LevelCancelCauses is about steps that were cancelled because of a failure. When a new retry undoes that failure, it also
+	// undoes these cancels: see [RetryNote.ByCancel].
 	LevelCancelCauses = LevelSnapshotOrder
 	// LevelCurrent is the highest level that this build can apply.
 	LevelCurrent = LevelSnapshotOrder
@@ -80,7 +87,8 @@ type Roster struct {
 	Eras    []Era           // one for each restore, the oldest first
 	// Refounded says that the cluster was just created from a restored state ([Refound]), so the next leader begins an era.
 	Refounded bool
-	// UpgradedAt is when the cluster has reached LevelLifetimes. It is zero if the cluster has never had step records before.
+	// UpgradedAt is when the cluster has reached LevelLifetimes. It stays zero if the cluster came directly from a level below
+	// LevelSteps, because it then has no older step records.
 	UpgradedAt Time
 	// ConversationsAt is the same for LevelConversations.
 	ConversationsAt Time
@@ -131,7 +139,8 @@ func (SetMember) Kind() Kind { return KindSetMember }
 // Kind returns the command's number.
 func (DropMember) Kind() Kind { return KindDropMember }
 
-// Kind returns the command's number.
+// Kind returns the command's number. From LevelSteps on, it is one that older builds do not know. So they stop at this entry,
+// and do not go on to show the content of step records.
 func (c RaiseLevel) Kind() Kind {
 	if c.Level >= LevelSteps {
 		return KindRequireLevel

@@ -22,7 +22,11 @@ const (
 	resultLock
 )
 
-// After the parts that the first byte names, one of these can follow, and then its content.
+// After the parts that the first byte names, one of these tags can follow, and then its content.
+//
+// The result of a claim has four layouts, and each extends the one before it. The encoder takes the shortest one that holds
+// the result, so older nodes can read it as long as it uses no newer feature. The status of the caller is for
+// deferred children, which run after their caller has ended.
 const (
 	resultStream       = 1
 	resultSubscription = 2

@@ -36,7 +36,7 @@ func (h *endpoint) login(ctx context.Context, m message) (json.RawMessage, error
 		return response, nil
 	}
 	for _, s := range h.sessions.all() {
-		// Only sessions that a process of this host's agent has known get the new login in their record.
+		// Skip a session that this host has never opened in its agent. Its record keeps its login.
 		if p, _ := s.inAgent(); p == nil {
 			continue
 		}

@@ -13,7 +13,11 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// Each session has a secret key. Hosts use it to encrypt the session's record, and to sign the runs that they create.
+// A session is a conversation with the agent, and is stored as a thread. Its record has what a host needs to open the session
+// again, which can include secrets.
+//
+// Each session has a secret key. Hosts use it to encrypt the record, and to sign the runs that they create. The signature
+// tells these runs from those of other clients, which the agent executes only with --accept-runs.
 
 const keyBytes = 32
 
@@ -52,17 +56,20 @@ func (k sessionKey) open(sealed []byte, r *record) error {
 	return json.Unmarshal(raw, r)
 }
 
-// sign returns the signature of a run. It signs only the id, because the input that carries the signature never
-// changes. After the cluster has forgotten the id, the signature also fits a new run with that id. This is harmless:
-// [runWatcher.accept] skips a run without a lease, and a client that can get a lease can read the key, too.
+// sign returns the signature of a run. It signs only the id, because the run's input, which carries the signature, never
+// changes.
+//
+// After the cluster has forgotten the id, a client could copy the signature into a new run with that id. This is harmless.
+// Without --accept-runs, [runWatcher.accept] skips a run that has no lease. And a client that can get a lease can read the
+// key, too.
 func (k sessionKey) sign(run event.RunID) string {
 	mac := hmac.New(sha256.New, k.derive("run"))
 	mac.Write([]byte(run))
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// origin returns the session's origin, which has its key. It is nil for an older session that has no key yet. The record must have
-// been read before.
+// origin returns the step record that stores the session's key, with the run and the time at which it was written. It is nil
+// for an older session that has no key yet. The session's record must have been read before.
 func (s *session) origin() *origin {
 	s.stored.mu.Lock()
 	defer s.stored.mu.Unlock()
@@ -77,12 +84,12 @@ func (s *session) sign(run event.RunID) string {
 	return ""
 }
 
-// fromHost reports whether a host has created a run of the session. The holder does not show this, because any client
-// can name one.
+// fromHost reports whether a host, and not another client, has created this run of the session. The holder of its lease does
+// not show this, because any client can name one.
 func (s *session) fromHost(run event.Run, in translation.Input) bool {
 	o, r := s.origin(), in.ForwardedProps.ACP
-	// An older session has no key, or got its key later, in another run than its first one. Runs from before the key cannot have a
-	// signature. For them, the form of the id must do.
+	// A new session gets its key in its first run, recordRun. A session of an older version has no key, or got it in a later run.
+	// Runs that began before the key existed cannot have a signature. They count if their id has the form that hosts use.
 	if o == nil || o.run != recordRun(s.id) && run.StartedAt <= o.time {
 		return hasOldForm(run, in)
 	}

@@ -7,8 +7,17 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file connects the Lessor with the runs that claims can get. It keeps the [offer] of each item up to date, extends
-// takeover windows that are paused, and starts sleeping runs when their time has come.
+// This file connects the Lessor with the runs that claims can get. A claim is a host's request for runs. Its words:
+//
+//   - An item ([leaseItem]) is what the Lessor knows about the lease of one run.
+//   - A view ([event.LeaseView]) is what the state machine reports about a run after a change. Its Offer.Order is 0 if no
+//     claim can get the run.
+//   - An [offer] is the entry of an item among the runs that claims can get.
+//   - The takeover window is how long a run can be without a live lease before the cluster ends it. The window can be
+//     paused, for example while a host is alive. A run that waits for the end of such a [windowPause] is "parked".
+//
+// The file keeps the offer of each item up to date, extends takeover windows that are paused, and starts sleeping runs when
+// their time has come.
 
 // Claims returns the claims of this leader term.
 func (l *Lessor) Claims() *Claims { return l.claims }
@@ -22,7 +31,7 @@ func (it *leaseItem) describes(v *event.LeaseView) bool {
 }
 
 // retract removes an item's offer from [readyRuns], before the item changes to v. If the run's host has died, it returns the
-// run's company (crash_loop.go).
+// run's company: the number of runs that could have caused that death, including this one (crash_loop.go).
 func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
 	l.windowPauses.unpark(it)
 	o := it.offer
@@ -36,7 +45,9 @@ func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
 		}
 		company = o.company
 	}
-	l.unschedule(it) // it may be in the other heap afterwards
+	// The offer decides whether the item is in the heap of sleeping runs or in that of the other deadlines. So the item must
+	// leave its heap before the offer changes.
+	l.unschedule(it)
 	l.claims.endPromise(o)
 	l.readyRuns.remove(o)
 	it.offer = nil
@@ -49,17 +60,20 @@ func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 		return
 	}
 	o := &offer{item: it, dispatch: v.Offer.Dispatch, since: v.Offer.Since, company: company}
+	// The runs are in a tree that is sorted by thread. Each node covers the threads from name to last, here only one.
 	o.node = node{name: string(v.Offer.Thread), last: string(v.Offer.Thread), rank: rank{order: v.Offer.Order}, of: o}
 	o.givenUp = it.state == event.LeaseStateReleased && it.windowMs != nil && *it.windowMs == 0
-	// Runs that are being kept apart as suspects of a crash (crash_loop.go) come before ordinary runs. A suspect against
-	// which a death has counted keeps the zero class, struck, which comes first. Priority orders only the ordinary runs.
+	// Claims get runs in the order of their class. A run whose host has died is a suspect (crash_loop.go).
 	switch s := o.suspicion(); {
+	// AtOnce limits the suspects on the run's host. Without that limit, the run is ordinary and comes last. Priority orders
+	// only these runs.
 	case s.AtOnce == 0:
 		o.rank.class, o.rank.weight = ordinary, -int32(o.dispatch.OrZero().Priority.Rank())
+	// A suspect against which no death has counted yet. One with such a strike keeps the zero class, struck, which comes first.
 	case s.Strikes == 0:
 		o.rank.class = separated
 	}
-	if v.State.Placed() {
+	if v.State.Placed() { // the lease is held or has expired
 		o.lease = &leaseOwner{v.Holder, v.Offer.Key}
 	}
 	it.offer = o
@@ -98,14 +112,14 @@ func (l *Lessor) postpone(it *leaseItem) bool {
 		it.windowEnd = l.now + promiseTime
 		return true
 	}
-	switch e, window := l.pauseOf(it), ms(*it.windowMs); {
+	switch pause, window := l.pauseOf(it), ms(*it.windowMs); {
 	// A whole window has passed since the pause ended, or there never was a pause.
-	case e.until+window <= l.now:
+	case pause.until+window <= l.now:
 		return false
-	case e.until == forever:
-		l.windowPauses.park(it, e, window)
+	case pause.until == forever:
+		l.windowPauses.park(it, pause, window)
 	default:
-		it.windowEnd = e.until + window
+		it.windowEnd = pause.until + window
 	}
 	return true
 }
@@ -117,6 +131,7 @@ func (l *Lessor) pauseOf(it *leaseItem) *windowPause {
 	if o == nil {
 		return e
 	}
+	// A cohort has the runs that need a slot in the same concurrency limit. Its pause lasts while that limit is full.
 	if o.needsSlot() {
 		if cohort := l.readyRuns.cohortOf(o); cohort != nil && cohort.until > e.until {
 			e = &cohort.windowPause

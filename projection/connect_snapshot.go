@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// An AG-UI client that joins a run in the middle gets the messages so far, and then the later events, which [Joined] converts
+// for it. This file converts one kind of these later events: a MESSAGES_SNAPSHOT, with which the agent replaces all messages.
+
 // IsSnapshot reports whether an event is a MESSAGES_SNAPSHOT. A joined client then needs [Joined.Snapshot] instead of
 // [Joined.Event].
 func IsSnapshot(raw []byte) bool {
@@ -26,6 +29,7 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	t := transcript.(*transcriptFold)
 	clientMessages := t.visibleMessages()
 	t.Apply(event.Record{Raw: raw})
+	// Give the event the ids that the client knows. Tell then returns the events to send for it.
 	raw = j.names.Event(raw)
 	var f eventFields
 	if !reorders(t, clientMessages) || !f.parse(raw) {
@@ -34,6 +38,7 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	// The client gets two snapshots: one that makes it drop its messages, and then the event with the transcript's messages in
 	// their order.
 	others := withoutFields(f.raw, "messages")
+	// Open the object again by cutting its closing brace, and add the transcript as "messages".
 	ordered := t.AppendJSON(appendFieldName(others[:len(others)-1], "messages"))
 	return append(j.Tell(t.conv.clearingSnapshot()), j.Tell(append(ordered, '}'))...)
 }
@@ -47,7 +52,8 @@ func reorders(t *transcriptFold, clientMessages []*message) bool {
 			continue // the snapshot removes it
 		}
 		if len(visible) == 0 || keyOf(visible[0].id) != keyOf(m.id) {
-			// Without a first id there can be no snapshot that clears the client, so the difference does not count.
+			// The snapshot that clears a client needs the id of the transcript's first message. Without one, the client cannot be
+			// cleared, so the difference does not count.
 			return t.conv.firstID() != ""
 		}
 		visible = visible[1:]

@@ -8,7 +8,10 @@ import (
 )
 
 // providerWriter writes an envelope, which is a thread's shortened conversation, as the messages of a model provider's API. It also
-// measures how long a message is in that format. These messages have no metadata, so they cannot have [envelopeMark].
+// measures how long a message is in that format. The result is a [Rehydration]: a conversation that is packed for a new run.
+//
+// As AG-UI messages, an envelope has [envelopeMark] in the metadata of each message. A provider's messages have no metadata, so
+// they lack this mark.
 type providerWriter EnvelopeFormat
 
 // ForProvider converts all messages of a transcript to the format of a provider. It differs from
@@ -37,6 +40,7 @@ func (w providerWriter) chars(g messageGroup) int {
 	for _, r := range []role{roleUser, roleAssistant} {
 		around = append(around, messageGroup{messages: []*message{{role: r, kind: contentText, text: []byte(".")}}})
 	}
+	// noteChars is the room for the notes that a prompt adds after the group.
 	return w.measure(around[0], g, around[1]) - w.measure(around...) + providerSlack + g.noteChars
 }
 
@@ -54,7 +58,8 @@ func (w providerWriter) measure(groups ...messageGroup) int {
 	return n
 }
 
-// write adds no explanation, because the last message can be the user's new one. It adds only a note if older messages are missing.
+// write puts the groups into r. The formats AG-UI and text begin with a message that explains the envelope to the model. This
+// format has none, because its last message can be the user's new one. It has only a note if older messages are missing.
 func (w providerWriter) write(r *Rehydration, groups []messageGroup, shortened bool, o export.Options) {
 	if shortened {
 		groups = withSystemOmissionNote(groups, r.Omitted)

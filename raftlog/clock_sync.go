@@ -14,13 +14,13 @@ import (
 const (
 	// sameClockMs is how much two clocks can differ and still count as one.
 	sameClockMs = 250
-	// correctionMs is the error from which a leader corrects a clock during its term. It is above the error of a reading, so
-	// an idle cluster writes nothing.
+	// correctionMs is how wrong a clock must be before a leader corrects it during its term. It is more than the inaccuracy
+	// of a reading, so an idle cluster writes nothing.
 	correctionMs = 1000
 )
 
 // clockSync keeps the log's time in step with the wall clocks of the members; see [event.Clock]. It uses the median of their
-// clocks. If a leader used only its own clock, one wrong clock would end all waits.
+// clocks. If a leader used only its own clock, and that was far ahead, all sleeps and timeouts would be over at once.
 //
 // The log's time is the timestamp that the leader writes into each entry, and it never goes back. So if the clocks were once
 // an hour too fast and are right again, the log's time stays an hour ahead of the time of day. The state stores this offset
@@ -102,7 +102,8 @@ func readClocks(replies []memberReply) (readings []event.Time) {
 	return readings
 }
 
-// hasClocks reports whether the member has sent its clocks, and quickly enough. Older versions do not send them.
+// hasClocks reports whether the member has sent its clocks, which older versions do not. A reply that took half of
+// correctionMs or more does not count, because its readings are too inaccurate.
 func (r memberReply) hasClocks() bool {
 	return r.status != nil && r.status.WallTime != 0 && r.took < correctionMs*time.Millisecond/2
 }

@@ -23,7 +23,7 @@ const pendingFile = "erasure-pending"
 const (
 	// checksPerDelay is how often the eraser checks for deletions within Config.EraseAfter: once a minute by default.
 	checksPerDelay = 360
-	// spreadShare is the part of Config.EraseAfter that a node adds at most, at random. So the nodes rarely erase at once.
+	// A node adds a random delay of up to Config.EraseAfter / spreadShare. So the nodes rarely erase at the same time.
 	spreadShare = 6
 	// The pauses after failed attempts double.
 	firstErasePause = 100 * time.Millisecond
@@ -60,7 +60,7 @@ type eraser struct {
 // between them.
 type erasurePoint struct{ applied, deletions uint64 }
 
-// now returns the present point. Its deletions include those of all its applied entries.
+// now returns the present point. It reads applied first, so that deletions covers at least all entries up to that index.
 func (e *eraser) now() erasurePoint {
 	applied := e.state.Applied()
 	return erasurePoint{applied, e.state.Deletions()}
@@ -144,7 +144,8 @@ func (e *eraser) run(ctx context.Context) {
 // erase removes what was deleted up to a point. It returns false if ctx ends before.
 func (e *eraser) erase(ctx context.Context, upTo erasurePoint) bool {
 	began := time.Now()
-	// The state takes longer. Meanwhile the followers and the continuous backup get the entries with the deletions.
+	// The state comes first, and takes longer. Meanwhile the followers and the continuous backup can fetch the entries with the
+	// deletions from the log, before that is replaced.
 	if !e.retryStep(ctx, "rewriting the state", e.state.Erase) || !e.retryStep(ctx, "replacing the log", e.log.erase) {
 		return false
 	}
@@ -194,8 +195,8 @@ func (e *eraser) readPending() time.Time {
 	return since
 }
 
-// writePending stores since, or removes the file if since is zero. It returns since. After an error, only a restart can
-// delay the erasure.
+// writePending stores since, or removes the file if since is zero. It returns since. An error is only logged: this process
+// keeps the time in memory, so the erasure is late only if the node restarts.
 func (e *eraser) writePending(since time.Time) time.Time {
 	var err error
 	if since.IsZero() {

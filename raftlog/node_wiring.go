@@ -19,13 +19,18 @@ import (
 const minContactPeriod = 500 * time.Millisecond
 
 // makeParts makes the parts of the node after Raft has started. It returns the loops to start when the node is open.
-// changes and ends already get the changes of leases.
+// Each part is explained at its type.
+//
+// The caller has made two parts earlier, and has connected them to the state machine: changes collects the changes of leases,
+// and ends counts the runs that the cluster ends by itself.
 func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(context.Context)) {
 	// queue has the commands that wait for the next group commit. A part that sends a channel into pauses stops the group
 	// commits until it closes that channel.
 	cfg, queue, pauses := &n.cfg, newQueue(), make(chan (<-chan struct{}))
 
 	// The parts that decide who leads, and confirm it for reads.
+	// n.early and n.matching are layers of Raft's transport. The first sends entries while the leader still writes them. The
+	// second sees the incoming messages.
 	n.leaderTransfer = &leaderTransfer{
 		self: n.id, raft: n.raft, transport: n.network.Raft(), statusPoller: n.statusPoller, early: n.early, pauses: pauses, timeout: cfg.ElectionTimeout,
 	}
@@ -40,6 +45,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign
 		n.succession.Starved = n.matching.Progress.Starved
 	}
+	// A node is stale if it stays too far behind the leader to serve live readers. With long timeouts of Raft, it gets more time.
 	n.staleness = &staleness{
 		after: max(staleAfter, 5*cfg.ElectionTimeout, 5*cfg.CommitTimeout), status: n.Status, matching: n.matching, logger: n.logger,
 	}
@@ -72,6 +78,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 		leadership: n.leadership, splitBrain: n.splitBrain, state: n.state, queue: queue, noSpace: &n.space.short, abort: n.abort,
 		metrics: n.metrics, logger: n.logger,
 	}
+	// n.guard is the Raft log, with checks that stop the node if the disk fails.
 	compactor := &compactor{
 		raft: n.raft, log: n.log, reader: n.applied, growth: &n.guard.Growth, statusPoller: n.statusPoller, disk: cfg.disk, diskLow: n.space.low,
 		snapshotBytes: cfg.SnapshotBytes, trailingBytes: cfg.TrailingBytes, logger: n.logger,
@@ -116,6 +123,7 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 		propose: n.committer.propose, level: cfg.Level, leaderWait: cfg.HoldFor, logger: n.logger,
 		peers: &memberListFile{dir: cfg.Dir, raft: n.raft, peerIdentity: n.peerIdentity, logger: n.logger},
 	}
+	// The last loop calls healTwins, which repairs damaged copies of the node's term, vote and identity on disk.
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
 		n.hashCheck.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run, n.bootstrapGuard.run, n.splitBrain.run, files.run,

@@ -85,8 +85,9 @@ func (h handshake) mixesClusters(local, remote *Greeting) bool {
 		// without an id is fine, because it only has not applied its log yet.
 		return remote.Newcomer || remote.ClusterID == "" && !local.Known
 	case len(h.bootstrapGuard.list) == 1:
-		// This node is about to become a cluster of its own, and a node that is no member calls it. All first entries have the
-		// same index and term. So this node would take the caller's log, and stay its own majority.
+		// The list of --bootstrap has only this node, so it is about to become a cluster of its own. It rejects a caller that is
+		// no member. The first entries of all clusters have the same index and term, so this node would take the caller's log,
+		// and stay its own majority.
 		return !local.Known
 	}
 	// This node has no cluster id yet. Normally, such nodes elect their first leader together. But expected says that a node

@@ -234,8 +234,9 @@ func (g *peerIdentity) identify(ctx context.Context, addr raft.ServerAddress) (G
 
 // restoredCluster is the new cluster of a node that starts from a restored state. That state still has the cluster id and the
 // members of the backup's cluster, until the first log entry, an [event.Refound], is committed. So the node reads the new id
-// from its log. Otherwise the nodes of the new cluster would reject each other. A node with the id of an old member would have
-// the wrong data directory. And a node that has applied the entry would have another cluster id than the rest.
+// from its log. Otherwise the nodes of the new cluster would reject each other, for two reasons. A new node with the id of an old
+// member would seem to have the wrong data directory. And a node that has applied the entry would have another cluster id than
+// the rest.
 type restoredCluster struct {
 	index     uint64 // the index of the entry. 0: there is none
 	clusterID string

@@ -24,6 +24,7 @@ func RootKeyLine(key event.AccessKey) string {
 func parseRootKeys(file string) (map[string]ed25519.PublicKey, error) {
 	keys := map[string]ed25519.PublicKey{}
 	n := 0
+	// Text converts the file to UTF-8 without a byte-order mark.
 	for line := range strings.Lines(string(Text([]byte(file)))) {
 		n++
 		fields := strings.Fields(line)

@@ -37,8 +37,10 @@ func (s *Shipper) NoteOrigin(ctx context.Context, origin datadir.Origin) error {
 var errUsed = errors.New("a client has written")
 
 // unusedUntil returns the index up to which no client has written to the restored cluster, or 0 if that is not known. It reads
-// the Raft log from the entry after origin up to last. The backup of the new cluster begins with a base (a copy of the state), so
-// the bucket never gets these first entries. [Summarize] needs the result to tell that nobody has used the copy.
+// the Raft log from the entry after the index origin up to last.
+//
+// [Summarize] needs the result to tell that nobody has used the copy. It cannot read these first entries in the bucket, because
+// the backup of the new cluster begins with a copy of the state that already includes them.
 func unusedUntil(log Log, origin, last uint64) (index uint64) {
 	_ = log.Read(origin+1, last, func(stored applied.Entry) error { // an error only ends the search
 		// An entry without data has changed the members, which is no write of a client.

@@ -6,8 +6,8 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// execute calls the agent with the description of the run that ctx belongs to. A claim can leave out the run's metadata.
-// execute then reads it first, so that the agent always gets it.
+// execute calls the agent with the description of the run that ctx belongs to. If the run comes from a claim whose response
+// had no metadata, execute first reads that from the cluster, so that the agent always gets it.
 func (agent Agent) execute(ctx context.Context) error {
 	s, err := scopeOf(ctx)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // A run can resume an interrupt that asked for the approval of a tool call. This file finds that call for [History], and
-// checks that it is on the run's branch.
+// checks that it is on the run's branch: the runs that lead to this run. A regenerate or an edit begins another branch.
 
 // ErrInterruptOutdated means that a run approves a call that is not on its branch, for example after a regenerate. If the agent
 // returns this error, the run fails with the code interrupt_outdated, and the interrupt opens again.
@@ -46,7 +46,8 @@ func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Inter
 		payload, resolved := payloads[i.InterruptID]
 		switch id := gjson.GetBytes(i.Interrupt, "toolCallId").Str; {
 		case !resolved || id == "":
-			// This run does not decide on a tool call here, so its agent must not get one. Another open run may have done so.
+			// The interrupt is about no tool call, or this run does not resolve it. Another open run may have approved the
+			// call, so this run's agent must not get it.
 			all[n].ToolCall = nil
 		case !isElsewhere(i):
 			// This run decides on a call of its own branch.

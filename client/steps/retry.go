@@ -73,11 +73,16 @@ func (r Retry) delay(failures int, err error) time.Duration {
 	return max(time.Duration(min(grown, float64(maxRetryDelay))), first)
 }
 
-// attempts runs the function of a step until the step has an outcome. An error means that it has none.
+// attempts runs the function of a step until the step has an outcome: a stored result or failure. It returns the record of that
+// outcome. An error means that the step has none. begin is the record with which each attempt begins.
+//
+// t.outer is the scope that has called the step, and t.history has what is stored about the earlier attempts.
 func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, error) {
+	// The step is a tool. It counts as running from now until attempts returns.
 	if t.callID != "" {
 		defer t.outer.execution.toolBegan(t.callID)()
 	}
+	// A crash test has a probe, which can stop the host before, in and after the function.
 	if t.outer.execution.probe != nil {
 		fn = t.probedWork(fn)
 	}
@@ -85,11 +90,12 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 	defer stop()
 	t.cancelledAfter = cancelledAfter
 	for {
-		// The last attempt has failed, on this host or an earlier one, and the next has not begun. Wait until it is due.
+		// The last attempt has failed, on this host or an earlier one. Unless the next one has begun and was cut off, wait until
+		// it is due. clock.stored converts that time from the clock of the host that has stored it.
 		if t.history.failures > 0 && !t.history.cutOff() {
 			w := &wait{until: t.outer.execution.clock.stored(t.history.until, t.history.stamp), retries: true}
 			err := t.park(ctx, w)
-			w.settle()
+			w.settle() // tells the goroutine that has ended the wait that this step has moved on
 			// The step's context has ended during the wait, so the last error becomes its outcome. If the work has
 			// stopped, storeFailure stores nothing.
 			if err != nil && ctx.Err() != nil {
@@ -109,7 +115,7 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 		if err != nil || r.Retry == "" {
 			return r, err
 		}
-		// The attempt has failed, and r has the time of the next one.
+		// r is a retry record: the attempt has failed, and r has the time of the next one.
 		t.history.add(&begin)
 		t.history.add(&r)
 	}
@@ -118,6 +124,7 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 // nextAttempt reports whether the step gets another attempt after an error, and how long it waits for it.
 func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay time.Duration, again bool) {
 	failures := a.history.counted() + 1
+	// A note is something that the attempt has added to the end of the run, such as an interrupt.
 	interrupted := slices.ContainsFunc(a.inner.allNotes(), func(n note) bool { return n.Interrupt != nil })
 	var notStored bool
 	_ = isolated(func() error { notStored = errors.Is(why, ErrResultNotStored); return nil }) // the methods of an error can panic

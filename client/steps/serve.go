@@ -19,8 +19,13 @@ import (
 // This file has the loop of a host. It claims ready runs while it has free slots, works on each in a goroutine, and stops
 // after a drain or an idle time.
 //
-// Besides asking for runs, a claim with Max 0 has three uses here. With the idempotency key of an open claim, it ends that
-// claim's wait, and returns its runs. With a new key, it says that the host is alive. With Leaves, it says that the host is gone.
+// A claim is the request for runs, and Max is how many it asks for. A claim with Max 0 gets no new runs, and has three uses:
+//
+//   - With the idempotency key of an open claim, it ends that claim's wait, and returns its runs.
+//   - With a new key, it says that the host is alive.
+//   - With Leaves, it says that the host is gone.
+//
+// A drain is a graceful stop: the host claims no more runs, and its running steps get some time to finish.
 
 // Agent executes one run for [Host.Serve]. It finds the user's message in its [History]. run has the ids, the epoch, Agent
 // and Metadata. For the child of a [Defer], it also has CallerStatus. For the run of a schedule, it has ScheduledAt.
@@ -78,13 +83,14 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	h.Concurrency, h.Holder, h.Logger = cmp.Or(h.Concurrency, maxClaimed), cmp.Or(h.Holder, newHolder()), cmp.Or(h.Logger, slog.Default())
 	s := &serving{Host: h, client: c, agent: agent, slots: newSlotPool(h.Concurrency), instance: rand.Text()}
 	s.testClock.client, s.testClock.goroutines = c, &s.goroutines
-	var timer sync.WaitGroup
-	defer timer.Wait()
-	// Each run stops its own work when the drain is overdue. Here the timer only limits the host's cleanup requests.
-	last, end := h.timeDrain(ctx, &timer, func() {})
+	var drainTasks sync.WaitGroup
+	defer drainTasks.Wait()
+	// cleanupCtx ends shortly after a drain has used up its time. The callback for that moment is empty, because each run then
+	// stops its own work.
+	cleanupCtx, end := h.timeDrain(ctx, &drainTasks, func() {})
 	defer end()
-	timer.Go(func() { h.probeDuringDrain(last, c) })
-	s.cleanupCtx = last
+	drainTasks.Go(func() { h.probeDuringDrain(cleanupCtx, c) })
+	s.cleanupCtx = cleanupCtx
 	defer s.leave()
 	defer s.goroutines.Wait()
 	// A drain ends only the claims. The runs get ctx, so that their steps can finish.
@@ -128,7 +134,7 @@ type serving struct {
 	client     *client.Client
 	agent      Agent
 	slots      *slotPool
-	instance   string // by this name the cluster knows the runs that the host has given back
+	instance   string // a random id. The cluster does not offer a run again to the instance that has given it back
 	testClock  testClock
 	cleanupCtx context.Context // for the requests that clean up after the end of the claims
 	goroutines sync.WaitGroup
@@ -301,7 +307,8 @@ func (s *serving) showAlive(ctx context.Context) {
 	}
 }
 
-// isFailure reports whether the result of [Config.Run] says that something went wrong.
+// isFailure reports whether the result of [Config.Run] says that something went wrong. It is usual that a host loses or releases
+// a run, or that the run is cancelled. But a timeout and a divergence are failures even if the error also matches one of those.
 func isFailure(err error) bool {
 	usual := isLost(err) || errors.Is(err, client.ErrReleased) || errors.Is(err, client.ErrCancelRequested)
 	return err != nil && !usual || errors.Is(err, client.ErrRunTimeout) || errors.Is(err, ErrDiverged)
@@ -313,19 +320,19 @@ func (s *serving) begin(ctx context.Context, claimed client.ClaimedRun) {
 		// Stay lets a run that only waits for children remain on its host. That would keep this host from becoming idle.
 		claimed.Stay = 0
 	}
-	h := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
+	handle := s.client.Hold(context.WithoutCancel(ctx), claimed) // the lease is needed until the run is released
 	ctx, stop := context.WithCancelCause(ctx)
-	p := s.slots.take(claimed, stop)
-	p.logger, p.instance, p.testClock = s.Logger, s.instance, &s.testClock
+	runSlot := s.slots.take(claimed, stop)
+	runSlot.logger, runSlot.instance, runSlot.testClock = s.Logger, s.instance, &s.testClock
 	s.goroutines.Go(func() {
-		defer p.leave()
+		defer runSlot.leave()
 		defer stop(nil)
 		// If this host still works on an older epoch of the same run, wait until that work has ended.
-		p.awaitTurn()
-		err := s.run(ctx, h, p, s.agent.execute)
+		runSlot.awaitTurn()
+		err := s.run(ctx, handle, runSlot, s.agent.execute)
 		switch {
 		case s.OnEnd != nil:
-			if broken := isolated(func() error { s.OnEnd(h.Run(), err); return nil }); broken != nil {
+			if broken := isolated(func() error { s.OnEnd(handle.Run(), err); return nil }); broken != nil {
 				s.Logger.ErrorContext(ctx, "runlog: OnEnd has not returned", "run", claimed.RunID, "error", broken)
 			}
 		case isFailure(err):

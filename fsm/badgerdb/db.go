@@ -18,7 +18,7 @@ type DB struct {
 	*badger.DB
 	log    *badgerLog
 	dir    string // empty if the database is in memory
-	filler []byte
+	filler []byte // a prefix that nothing else uses, for the dummy keys that compactions and erasures write
 
 	parts sync.RWMutex // locked while [DB.InParts] runs
 
@@ -26,6 +26,7 @@ type DB struct {
 	long    atomic.Int32  // the number of long views
 	closing chan struct{} // closed when Close begins
 
+	// manifest has the last known size of Badger's file MANIFEST: see [DB.NoteManifest].
 	manifest    manifestWatch
 	maintenance chan struct{} // closed when the last maintenance has ended; nil if there was none
 }

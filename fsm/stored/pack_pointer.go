@@ -15,13 +15,17 @@ import (
 
 // This file has the pointers of archived runs, and says whether this node still has a run's records. It also has lookups of the
 // heads of runs that may be deleted, and of many runs at once.
+//
+// A "log" is a run or a plain stream. Both have a [StreamID] (sid), and store their records in segments: values with
+// consecutive records.
 
 // Pointer says where an archived run is: in which pack, an object in the bucket, and in which of its blocks. If a run has one, its
 // records on this node are only a copy.
 type Pointer struct {
 	Pack event.PackID
 	event.PackedRun
-	// Deleted says that the run is deleted and forks still read it. The pointer then has no summary.
+	// Deleted says that the run is deleted, but forks, the streams that begin with its records, still read it. The pointer then
+	// has no Summary, which is what lists show of a run.
 	Deleted bool
 }
 
@@ -35,7 +39,7 @@ func (p *Pointer) Tail() (tail event.Offset) {
 	return tail
 }
 
-// Encode returns the stored form.
+// Encode returns the stored form. The chain is the rolling hash of the run's records.
 //
 // Layout: version u8, 1; pack id; the run is deleted and forks read it flag; the run's chain u64; position of its first
 // block uvarint; count uvarint; per block: records uvarint, bytes uvarint, xxHash64 u64; summary for lists bytes.
@@ -90,8 +94,9 @@ func GetPointer(txn *badger.Txn, sid StreamID) (*Pointer, error) {
 	return DecodePointer(sid, value)
 }
 
-// HasCopy reports whether this node has all segments of an archived run. It looks for the mark of a complete merge, and for the
-// first unmerged segment. When a copy is removed, these two keys go first. So if one of them exists, the rest does, too.
+// HasCopy reports whether this node has all segments of an archived run. After a run has ended, its segments are merged into
+// compressed ones. So HasCopy looks for two keys: the mark that this merge is complete, and the first segment from before
+// the merge. When a copy is removed, these two keys go first. So if one of them exists, the rest does, too.
 func HasCopy(txn *badger.Txn, sid StreamID) (bool, error) {
 	for _, key := range [][]byte{LogKey(KeyMerged, sid), offsetKey(KeySegment, sid, 0)} {
 		if _, err := txn.Get(key); err == nil {
@@ -148,8 +153,8 @@ func LiveRuns(txn *badger.Txn, sids []StreamID) (func(StreamID) (*Run, error), e
 	}, err
 }
 
-// LookUpLogs returns the values that logs have under the key of one kind. It is much faster than single lookups if the
-// logs were created at about the same time.
+// LookUpLogs returns the value of the key LogKey(kind, sid) for each of sids that has one. It is much faster than single
+// lookups if the logs were created at about the same time, because their keys are then neighbours.
 func LookUpLogs(txn *badger.Txn, kind byte, sids []StreamID) (map[StreamID][]byte, error) {
 	c := badgerdb.NewCursor(txn, kind)
 	defer c.Close()

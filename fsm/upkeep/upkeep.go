@@ -12,6 +12,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// A flush writes the changes in memory, the overlay, to Badger. Between flushes, the same goroutine does maintenance. It sweeps,
+// which means that it removes the keys of deleted logs (runs and streams). It also builds missing indexes, and merges the
+// segments of ended runs. This file divides the time among these tasks.
+
 // Host contains what the maintenance needs from the running state machine.
 type Host struct {
 	Store *stored.Store
@@ -30,10 +34,11 @@ type Host struct {
 	Meta func() stored.Meta
 }
 
-// EndedIndex says how much of the index of ended runs can be used.
+// EndedIndex says how much of the index of ended runs can be used. The search for runs whose retention is over reads that index,
+// and remembers its position there.
 type EndedIndex struct {
 	Whole atomic.Bool // the index contains all ended runs
-	Moved atomic.Bool // a run's retention time has changed, so its entry can now be before the position of a search
+	Moved atomic.Bool // a run's retention time has changed, so the search must begin again from the start
 }
 
 // Chores is the maintenance that the flusher does in small steps. It is local: offsets, exports and the state hash do not
@@ -41,14 +46,18 @@ type EndedIndex struct {
 type Chores struct {
 	Host
 
-	loaded   bool         // the last tick had something to flush
+	loaded   bool         // the node is under load: the last tick had something to flush
 	labelled bool         // the index of labels is complete
-	swept    event.Offset // the first kept change when no older segment was left
+	swept    event.Offset // the change feed is trimmed up to this offset
 	idleAt   uint64       // flushed index at which a search found nothing to do
 	until    time.Time    // when a sweep stops starting new logs; zero: no limit
 
-	// The to-do lists: deleted runs, deleted runs that forks still read, deleted streams, ended runs with unmerged segments,
-	// and forgotten runs.
+	// The to-do lists:
+	//   - doomed: deleted runs.
+	//   - folds: deleted runs whose records must stay, because forks still read them. Only their threads' checkpoints go.
+	//   - streams: deleted streams.
+	//   - unmerged: ended runs whose segments are not merged yet.
+	//   - forgotten: runs whose ids were forgotten.
 	doomed, folds, streams, unmerged, forgotten backlog
 
 	merging   stored.Merging
@@ -113,6 +122,7 @@ func (c *Chores) Work() (worked bool) {
 		c.until = time.Now().Add(share)
 		more := true
 		for more && time.Now().Before(c.until) {
+			// The tasks are in order of priority: each step goes to the first one that has work.
 			more = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.SweepChanges, c.IndexEnded, c.IndexThreads, c.indexRootThreads, c.IndexLabels, c.MergeEnded)
 		}
 		if !more {

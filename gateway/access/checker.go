@@ -29,7 +29,8 @@ type Config struct {
 	// NodeOf returns the id of the node whose certificate the client of a request showed, or "". If it is nil, no client
 	// is a node.
 	NodeOf func(*http.Request) string
-	// Transition serves requests without a credential as if there were no access control, and counts them.
+	// Transition is for the time in which an operator turns access control on. Requests without a credential are then served as
+	// if there were no access control, and are counted.
 	Transition bool
 	// NeedsTLS says that the node accepts only TLS after the transition. Requests without TLS are then counted, too.
 	NeedsTLS bool
@@ -44,7 +45,7 @@ type Node struct {
 	// during a repair: see [Checker.Closed].
 	Led func() bool
 	// FindThread returns the thread of a run. If the run does not exist or its thread is not accepted, the error is
-	// event.ErrRunNotFound, after the same steps.
+	// event.ErrRunNotFound. Both cases take the same steps, so a caller cannot tell them apart.
 	FindThread func(ctx context.Context, id event.RunID, accept func(event.ThreadID) bool) (event.ThreadID, error)
 	// HasLevel reports whether all members support a level.
 	HasLevel func(ctx context.Context, level event.Level) (bool, error)
@@ -143,7 +144,7 @@ func Expired(keys Keys, id event.KeyID, now time.Time) bool {
 // Key returns a key in this node's state, or nil.
 func (k *Checker) Key(id event.KeyID) *event.Key { return k.key(id) }
 
-// maxStreams is how many live responses and long polls a ticket can have open on a node.
+// maxStreams is how many live responses and long polls one ticket, a short-lived credential, can have open on a node.
 const maxStreams = 32
 
 // openStreams counts the open streams of each ticket.

@@ -7,15 +7,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// permission is the set of grants of one key or ticket. A request needs a grant in each permission of its caller: see
-// [Caller].
+// permission is the set of grants of one access key, or of one ticket, which is a short-lived credential with a part of a key's
+// rights. A caller can have several permissions, and a request needs a grant in each of them: see [Caller].
 //
 // A grant has verbs (May), and at most one object: a Run, a Thread, a Stream, or all ids with a Prefix. The verbs read,
 // write, create and delete apply to this object. The other verbs apply to the whole cluster, which Verb.Whole reports.
 // A grant for a run can also have an Epoch, which is then the only epoch at which it writes.
 type permission []event.Grant
 
-// everything is the permission of a root key.
+// everything is the permission of a root key. Its prefix is empty, and so covers all ids.
 var everything = permission{
 	{May: []event.Verb{event.MayRead, event.MayWrite, event.MayCreate, event.MayDelete}, Prefix: new(string)},
 	{May: []event.Verb{event.MayKeys, event.MayObserve, event.MayBackup, event.MayOperate}},

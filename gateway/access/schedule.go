@@ -3,11 +3,12 @@ package access
 import "github.com/runlog/runlog/event"
 
 // checkPutSchedule checks that the caller may store a schedule. It sets the schedule's owner, and the values that the
-// caller's grants fix. A schedule outlives every ticket, so it needs a key.
+// caller's grants fix. The caller needs an access key: a ticket is a short-lived credential, and the schedule would outlive it.
 func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
 	if c.Ticket {
 		return errNeedsKey
 	}
+	// c.ID checks that the caller has the verb for a prefix of the id.
 	if err := c.ID(event.MayWrite, string(cmd.ID)); err != nil {
 		return err
 	}
@@ -27,11 +28,12 @@ func checkPutSchedule(c *Caller, cmd *event.PutSchedule) error {
 		return nil
 	}
 	run := event.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Job: event.Job{Priority: p.Priority}}
-	f, err := choose(choices, 0, fixedValues{values: valuesOf(&run, "")})
+	// choose picks grants whose fixed values agree with each other and with the run. 0 starts at the caller's first permission.
+	fixed, err := choose(choices, 0, fixedValues{values: valuesOf(&run, "")})
 	if err != nil {
 		return forbiddenByFixedValues(threads, err)
 	}
-	f.write(&run)
+	fixed.write(&run)
 	p.Agent, p.Limit, p.Metadata, p.Priority = run.Agent, run.Limit, run.Metadata, run.Priority
 	return nil
 }

@@ -12,8 +12,11 @@ type lease struct {
 	epoch event.Epoch
 }
 
-// rounds collects the reports in which hosts say which of their runs only wait. The clock may jump only when all runs do. A
-// report counts only in the round that it names, so it is never older than the start of that round.
+// rounds collects the reports in which hosts say which of their runs only wait. The test clock may jump forward only when
+// all runs do.
+//
+// To get fresh reports, the node begins a new round. That ends the open requests of the hosts, and they report again with
+// the new round's number. A report counts only in the round that it names, so it is never older than the start of that round.
 type rounds struct {
 	mu      sync.Mutex
 	number  int64

@@ -19,7 +19,8 @@ import (
 // projection.Joined, adds what is missing and drops what the client cannot accept.
 
 // Connect responds with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
-// thread, and then the run's next events. known has the ids of the client's messages, in the client's order.
+// thread, and then the run's next events. known has the ids of the client's messages, in the client's order. mark is the
+// placeholder that the client wants instead of each attachment, or empty.
 func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark attachment.Mark) error {
 	scope := event.ScopeThread
 	t := &tail{
@@ -59,7 +60,8 @@ func (t *tail) awaitFirst(ctx context.Context) error {
 // snapshot. If the run has ended, the cursor is set before its terminal event, because the client needs that
 // event. If the run has no events, the cursor is at its start.
 //
-// The result counts against the budget of responses until free is called.
+// Folds.Answer limits the memory for responses that are built from projections. The result counts against that limit until
+// free is called.
 func (t *tail) prelude(ctx context.Context) (frames []byte, free func(), err error) {
 	free, err = t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		frames, err = t.buildPrelude(ctx)
@@ -78,6 +80,7 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 		at = *run.TerminalOffset
 	}
 	t.sel.from = at
+	// t.join is the scope that the client wants the snapshot of, such as the whole thread.
 	events, err := t.stateEvents(ctx, at, *t.join)
 	var frames []byte
 	for _, raw := range events {
@@ -86,8 +89,8 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 	return frames, err
 }
 
-// rejoin is for a client that got a snapshot earlier, and reconnects after an event. It builds the snapshot at the client's
-// position only to set up t.client, and sends nothing.
+// rejoin is for a client that got a snapshot of the scope t.joined earlier, and reconnects after an event. It builds the
+// snapshot at the client's position only to set up t.client, and sends nothing.
 func (t *tail) rejoin(ctx context.Context) error {
 	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		_, err := t.stateEvents(ctx, t.sel.from, *t.joined)
@@ -119,6 +122,7 @@ func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Sco
 		connect = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.known)
 	}
 	t.client, t.scope = projection.Join(run.RunID, run.ThreadID, transcript), scope
+	// The snapshot's own events pass through t.client, too. Tell returns what to send for each.
 	for _, e := range connect {
 		events = append(events, t.client.Tell(e)...)
 	}
@@ -157,7 +161,7 @@ func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
 		switch {
 		case i < len(events)-1:
 			*buf = sse.AppendJSON(*buf, raw)
-		case !flow.IsLarge(1, raw):
+		case !flow.IsLarge(1, raw): // 1 is the number of events
 			*buf = t.frame.append(*buf, &r)
 		default:
 			if err := t.flush(buf); err != nil {

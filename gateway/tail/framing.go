@@ -16,7 +16,7 @@ type framer struct {
 	idle   string // the text that keeps an idle connection open; "": there is none
 }
 
-// The forms of a stream of events.
+// The forms of a stream of events. An envelope is a JSON object that wraps an event with its offset, epoch and time.
 var (
 	frameSSE      = framer{"sse", appendSSE, sse.End, sse.Comment}
 	frameNDJSON   = framer{"ndjson", appendNDJSON, "\n", ""}
@@ -34,7 +34,7 @@ func (f framer) around(r event.Record) (head, end []byte) {
 	return frame[:cut], frame[cut:]
 }
 
-// LargeName names an event for [flow.Live.Share].
+// LargeName returns the key under which the readers of a large event share one copy of it: see [flow.Live.Share].
 func LargeName(run event.RunID, at event.Offset) string { return at.String() + " " + string(run) }
 
 // appendSSE appends the raw event as a server-sent event, with its offset as id.
@@ -42,7 +42,7 @@ func appendSSE(dst []byte, r *event.Record) []byte {
 	return sse.AppendJSON(sse.AppendNumberID(dst, uint64(r.Offset)), r.Raw)
 }
 
-// appendSSEEnvelope appends the envelope as a server-sent event.
+// appendSSEEnvelope appends the envelope as a server-sent event. sse.Flatten replaces the line breaks in the JSON with spaces.
 func appendSSEEnvelope(dst []byte, r *event.Record) []byte {
 	dst = sse.BeginJSON(sse.AppendNumberID(dst, uint64(r.Offset)))
 	at := len(dst)

@@ -10,7 +10,7 @@ import (
 )
 
 // appendRow appends the first step record as a row, [offset,epoch,time,content], and returns the records that are left. A row
-// has half the bytes of an envelope, and reading the records is a large part of a replay.
+// has half the bytes of the usual object with named fields. That matters, because reading the records is a large part of a replay.
 //
 // A step can have two records: its begin and its outcome. If the parameter joined is true, a begin and the outcome directly
 // after it share one row. That is the row of the outcome, with a fifth element: the milliseconds between the two.
@@ -35,8 +35,8 @@ func appendRow(b []byte, records []event.Record, joined bool) ([]byte, []event.R
 	return append(b, ']'), records[1:]
 }
 
-// plainBegin returns the step's name as JSON if content is a begin record, and has nothing else that matters after the
-// step's outcome. Otherwise it returns nil.
+// plainBegin returns the step's name as JSON if content is a begin record that can be left out once the step has its outcome.
+// Otherwise it returns nil. Beside "begin", such a record has at most "until" and "clock", which only say when a wait ends.
 func plainBegin(content []byte) (name []byte) {
 	if content[0] != '{' {
 		return nil

@@ -43,6 +43,7 @@ func NewRelay(dial func(ctx context.Context, network, addr string) (net.Conn, er
 
 // ServeHTTP passes the request to a worker and returns its response.
 func (l *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// This GET is an endless stream of server-sent events. All other responses are buffered.
 	if r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/v1/acp/") {
 		l.stream(w, r)
 		return
@@ -81,14 +82,14 @@ type bufferedResponse struct {
 	body   []byte
 }
 
-func (a *bufferedResponse) write(w http.ResponseWriter) {
-	for name, values := range a.header {
+func (b *bufferedResponse) write(w http.ResponseWriter) {
+	for name, values := range b.header {
 		if name != "Connection" && name != "Transfer-Encoding" {
 			w.Header()[name] = values
 		}
 	}
-	w.WriteHeader(a.status)
-	_, _ = w.Write(a.body) // the client may be gone
+	w.WriteHeader(b.status)
+	_, _ = w.Write(b.body) // the client may be gone
 }
 
 func (l *Relay) roundTrip(r *http.Request, body []byte) (*bufferedResponse, error) {

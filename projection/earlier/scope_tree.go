@@ -45,13 +45,17 @@ func (s *scope) momentAt(position int) moment { return moment{position, len(s.ou
 // maxNameBytes limits the work for one record. Steps with longer names count as steps of the agent.
 const maxNameBytes = 4096
 
-// agentScope arranges the records of failed runs by their scopes.
+// agentScope arranges the records of failed runs by their scopes, and returns the top scope.
+//
+// The rules for retries have changed twice. note says which of them applied when the retry was created: ByCause is the first
+// change, and ByCancel the second, which also looks at cancelled steps and at races between steps.
 func agentScope(records []*retryRecord, note event.RetryNote) *scope {
 	agent := &scope{}
 	losses := map[*stepCall]raceLoss{}
 	for position, rec := range records {
 		step := agent.addRecord(rec)
 		if note.ByCause {
+			// The outcome of a child's call or of a wait can be the only sign that the step was called.
 			step.inferCall(rec, position)
 		}
 		if !note.ByCancel {
@@ -59,10 +63,12 @@ func agentScope(records []*retryRecord, note event.RetryNote) *scope {
 			continue
 		}
 		step.applyWithCancels(rec, position)
+		// The record says that the step has lost a race. A record after the cut of a retry counts only as an attempt.
 		if rec.loss.winner != "" && !rec.behindCut {
 			losses[step] = rec.loss
 		}
 	}
+	// Link each loser to the winner in its scope. awaitable says that the program can still wait for the loser.
 	for loser, loss := range losses { // in any order: each step has its own
 		loser.lostTo, loser.awaitable = loser.parent.byName[loss.winner], loss.awaitable
 	}
@@ -75,6 +81,7 @@ func (s *scope) addRecord(rec *retryRecord) *stepCall {
 	step := path[len(path)-1]
 	for _, outer := range path {
 		outer.records = append(outer.records, rec)
+		// A success counts as finished work only if its step has a begin record.
 		if rec.kind == success && step.begun {
 			outer.hasFinishedStep = true
 		}
@@ -106,6 +113,7 @@ func (s *scope) resetForAttempt() {
 	*s = scope{byName: map[string]*stepCall{}}
 	for _, c := range calls {
 		if isToolStep(c.name) && c.failed() {
+			// Keep only the failure. inherited marks it as one of an earlier attempt.
 			*c = stepCall{name: c.name, parent: s, inner: c.inner, failures: c.failures, ended: moment{position: c.ended.position}, inherited: true}
 		} else {
 			c.inner.resetForAttempt()

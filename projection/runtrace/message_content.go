@@ -14,8 +14,8 @@ const (
 	maxTextsBytes = 4 << 20  // of one run
 )
 
-// spanTexts collects the texts of a run for its spans: user messages, replies, instructions and errors. Texts are optional. All
-// methods of a nil value do nothing, so no text gets into a span.
+// spanTexts collects the texts of a run for its spans: user messages, replies, instructions and errors. A trace without texts
+// uses a nil *spanTexts, which collects nothing and adds nothing to a span.
 type spanTexts struct {
 	input        []message
 	open         map[string]*joinedDeltas // the assistant's messages, by id
@@ -108,7 +108,7 @@ func (t *spanTexts) readInput(input []byte) {
 		if scan.IsString(content) {
 			parts = append(parts, textPart(textOf(content)))
 		}
-		for _, p := range elements(content) { // without files
+		for _, p := range elements(content) { // content can also be a list of parts. Only those with a text are kept
 			if text := textIn(p, "text"); text != "" {
 				parts = append(parts, textPart(text))
 			}
@@ -158,12 +158,12 @@ func (t *spanTexts) setWhole(s *Span, key, text string) {
 
 func (t *spanTexts) setMessages(s *Span, key string, messages []message) {
 	if len(messages) > 0 {
-		text, _ := json.Marshal(messages) // texts cannot fail
+		text, _ := json.Marshal(messages) // a value with only strings cannot fail
 		t.setWhole(s, key, string(text))
 	}
 }
 
-// setMessage sets the message of a span's failure.
+// setMessage sets the error message of a failed span. It may be four times as long as a name.
 func (t *spanTexts) setMessage(s *Span, text string) {
 	if t != nil {
 		s.Message = cut(text, 4*maxNameBytes)
@@ -185,7 +185,7 @@ func (t *spanTexts) instructionsIn(content []byte) string {
 
 func (t *spanTexts) setInstructions(s *Span, instructions string) {
 	if t != nil && instructions != "" {
-		text, _ := json.Marshal([]part{{Type: "text", Content: instructions}}) // texts cannot fail
+		text, _ := json.Marshal([]part{{Type: "text", Content: instructions}}) // a value with only strings cannot fail
 		t.setWhole(s, "gen_ai.system_instructions", string(text))
 	}
 }

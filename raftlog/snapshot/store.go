@@ -103,8 +103,8 @@ func (s *Store) names() (names []string, err error) {
 	return names, nil
 }
 
-// list returns the snapshots with an undamaged meta file, newest first, and the directories of the others. The others
-// are removed later, so a snapshot that only cannot be read now must not be among them.
+// list returns the snapshots with an undamaged meta file, newest first, and the directories of the damaged ones. Those are
+// removed later. So if a read fails for a reason of the machine, such as too many open files, list returns an error instead.
 func (s *Store) list() (metas []*Meta, damaged []string, err error) {
 	names, err := s.names()
 	if err != nil {

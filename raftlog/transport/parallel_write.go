@@ -12,8 +12,9 @@ import (
 // Early is a transport that sends new entries while the leader writes them to its own disk. hashicorp/raft sends them
 // only afterwards, so that each entry would wait for two syncs in a row.
 //
-// Raft does not notice this. Its write still returns when the entries are durable, and it gets no response to them before.
-// When it then sends them itself, this message is left out. docs/adr/0059-sending-while-writing.md says why this is safe.
+// Raft does not notice this. Its write to the log still returns when the entries are durable, and Raft gets no follower's
+// response to them before that. When Raft then sends the same entries itself, Early leaves that message out.
+// docs/adr/0059-sending-while-writing.md says why this is safe.
 //
 // A pipeline is Raft's stream of messages to one follower. Early wraps each one in an [earlyPipeline], which does the sending.
 type Early struct {
@@ -45,8 +46,8 @@ func (e *Early) Writing(entries []*raft.Log) (durable func()) {
 	if w == nil {
 		return func() {}
 	}
-	// The pipelines run first, because the followers have the longer way. Otherwise the caller's sync blocks this thread,
-	// and they wait until the runtime has woken another one.
+	// Let the goroutines of the pipelines run first, because the entries take longer to reach a follower's disk. Otherwise the
+	// caller's sync blocks this thread, and the pipelines wait until Go's runtime has woken another thread.
 	runtime.Gosched()
 	return func() {
 		close(w.durable)

@@ -23,7 +23,7 @@ func (c *Cache) Reset() { c.transcripts = newTranscriptCache(largePoolLimit()) }
 // again, and between two reads only its newest run changes. So a read processes only the events since the last one.
 type transcriptCache struct {
 	mu sync.Mutex
-	// Transcripts with many files have their own pool, so that they do not displace all others.
+	// Large transcripts, such as those with many attached files, have their own pool, so that they do not displace all others.
 	usual, large *transcriptPool
 }
 
@@ -115,7 +115,7 @@ type transcriptKey struct {
 	thread event.ThreadID
 	branch bool
 	// behind names a second copy of a large branch, which ends earlier. Hosts read up to the user's message, while browsers
-	// read to the end. A fold cannot go back, so one copy cannot serve both.
+	// read to the end. A cached transcript can only take further events, and cannot go back, so one copy cannot serve both.
 	behind bool
 }
 

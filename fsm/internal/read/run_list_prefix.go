@@ -13,13 +13,20 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How a list finds the runs whose ids have a prefix. Ids are sorted by name, but lists are in order of creation. If few ids
-// have the prefix, the list looks them up and sorts them. Otherwise it iterates over an index and skips the other runs.
-// Whenever it has skipped many, it tries a lookup that may cost about as much as the skipped runs did. So the cost has a
-// limit that does not depend on how many other runs there are.
+// How a list finds the runs whose ids have a prefix. Ids are sorted by name, but lists are in order of creation. So there are
+// two ways:
+//
+//   - A lookup reads all ids with the prefix, and sorts their runs. That is cheap if few ids have the prefix.
+//   - A walk iterates over an index in order of creation, and skips the other runs. That is cheap if most ids have it.
+//
+// A list first tries a small lookup, and then walks. Whenever the walk has skipped many runs, the list tries a larger lookup,
+// which may cost about as much as the walk did ([runMerge.walkIndex]). So the cost has a limit that does not depend on how
+// many other runs there are.
 const (
+	// fewPrefixed is how many ids the first lookup may read.
 	fewPrefixed = 200
-	// To skip a run costs less in the index of all runs, because that index contains the heads.
+	// The next two are how many runs a walk skips before it first tries a lookup. maxSkippedHeads is for the index of all runs.
+	// To skip a run costs less there, because that index contains the heads.
 	maxSkippedHeads = 1000
 	maxSkipped      = 200
 	idsPerSkip      = 8  // how many ids a lookup may read for each skipped run
@@ -45,7 +52,8 @@ func lookupOf(q *event.RunQuery) prefixLookup {
 	return best
 }
 
-// find returns the runs in Badger, in order of creation. whole is false if it would have to read more than most ids.
+// find returns the runs in Badger, in order of creation. most is the largest number of ids that it may read. If that is not
+// enough, it gives up, and whole is false.
 func (p prefixLookup) find(v *stored.View, most int) (sids []stored.StreamID, whole bool, err error) {
 	if p.runs {
 		if sids, whole, err = runsWithPrefix(v.Txn, p.prefix, most); !whole || err != nil {
@@ -108,6 +116,7 @@ type fewRuns struct {
 
 // findFew looks up the runs with a prefix, if they are few. The caller closes the view.
 func findFew(s *state.State, lookup prefixLookup) (few fewRuns, err error) {
+	// Open a view of Badger under the state's lock.
 	if err = s.Lookup(func() error { few.view = s.View(); return nil }); err != nil {
 		return few, err
 	}

@@ -21,8 +21,9 @@ type IndexSource interface {
 	ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error)
 }
 
-// A page ends before the next run when it has made pageRequests requests to the archive. One run can need more, because it is
-// compared with earlier ones. After maxRequests, the page reads no further run from the archive.
+// A scan returns its results in pages. A page ends before the next run when it has made pageRequests requests to the archive.
+// The run that it has begun can need further requests, because it is compared with earlier runs. After maxRequests, the page
+// reads nothing more from the archive.
 const (
 	pageRequests = 64
 	maxRequests  = 256
@@ -71,8 +72,8 @@ func (a *archiveScan) classify(err error) error {
 	return err
 }
 
-// packRow returns the row of a run in the catalog of its pack. cat is nil if there is none, or if this node has the run's
-// events and no catalog is at hand.
+// packRow returns the row of a run in the catalog of its pack. cat is nil if there is no such row. If this node has the run's
+// events, packRow makes no request, and looks only in the catalog that it has used last.
 func (sc *scan) packRow(ctx context.Context, r *foundRun) (cat *scannedCatalog, row int, err error) {
 	a := &sc.archive
 	if row, ok := rowInPack(a.last, r); ok {

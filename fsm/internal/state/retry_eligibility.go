@@ -11,7 +11,8 @@ import (
 // A forced retry can "pass" later runs that have ended without doing anything: it continues as if they did not exist.
 //
 // A run's Ordinal is its position in the thread. First is the run with which its chain of retries began, or "" if it is no retry.
-// A run is "skipped" if it has ended before its turn, and "unheard" if it is skipped or still queued.
+// A queued run waits until the earlier runs of its thread have ended. It is "skipped" if it ends without getting its turn, for
+// example by a cancel. A run is "unheard" if it is queued or skipped: no agent has seen its messages.
 
 // AfterFailure is what has happened in a thread after a failed run.
 type AfterFailure struct {
@@ -22,10 +23,13 @@ type AfterFailure struct {
 	Passed  []event.RunID // the later runs that a new retry passes
 }
 
-// FindAfterFailure checks the runs whose turn comes after a failed run. Apply and readers use it, so that they agree. isIdle says
-// which runs a new retry may pass, unless their heads show that they have done something. It can be nil.
+// FindAfterFailure checks the runs whose turn comes after a failed run. Apply and readers use it, so that they agree.
+//
+// isIdle reports whether a later run has done nothing, so that the new retry may pass it. It is asked only about runs for which
+// [mayBeIdle] is true. If it is nil, no run is passed.
 func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (AfterFailure, error) {
 	search := laterRunSearch{failed: failed, first: failed, level: level}
+	// The retry of an earlier run has passed the failed run itself, so the thread has continued without it.
 	search.MovedOn = failed.Dispatch.Passed()
 	if level >= event.LevelEndings {
 		var err error
@@ -101,8 +105,8 @@ func (l *laterRunSearch) addLaterMessage(r *stored.Run, isIdle func(event.RunID)
 	}
 }
 
-// isNewTurn reports whether r begins a new turn. A message that no host has got does so only if it was sent after the earlier runs had
-// ended, and is not a retry, queued or skipped.
+// isNewTurn reports whether r begins a new turn. Each run does, except for a message that no host has got yet. Such a message
+// is a new turn only if it was sent after the earlier runs had ended, and is neither a retry nor unheard.
 func (l *laterRunSearch) isNewTurn(r *stored.Run) bool {
 	if !IsUnclaimedMessage(r) {
 		return true
@@ -120,7 +124,8 @@ func (l *laterRunSearch) result() AfterFailure {
 	return after
 }
 
-// mayBeIdle reports whether a run has ended without a call, an interrupt or a decision.
+// mayBeIdle reports whether a run has ended, and its stored head shows no work: it has raised no interrupt (StatusWaiting),
+// resumed none (Answers), and called no child (NewestChild).
 func mayBeIdle(r *stored.Run) bool {
 	return r.Ended() && r.Status != event.StatusWaiting && r.Answers == 0 && r.Dispatch.OrZero().NewestChild == 0
 }
@@ -139,7 +144,8 @@ func findFirst(s *State, r *stored.Run) (*stored.Run, error) {
 		return r, nil
 	}
 	first, err := findNamed(s, r.First())
-	if err == nil && (first == nil || first.SID.Order() > r.SID.Order()) { // a later run can have a forgotten id
+	// SID.Order is the order of creation. If first is newer than r, the real first run was forgotten, and its id used again.
+	if err == nil && (first == nil || first.SID.Order() > r.SID.Order()) {
 		return r, nil
 	}
 	return first, err

@@ -22,7 +22,7 @@ var markdown = goldmark.New(
 	goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 0))),
 )
 
-// page is the plain text of a Markdown file.
+// page is a Markdown file of the manual as plain text without markup, split into sections.
 type page struct {
 	file     string    // its path in the repository
 	sections []section // the first one has the title

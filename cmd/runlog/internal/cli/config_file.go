@@ -44,7 +44,7 @@ func readConfig(path string) (map[string]any, error) {
 		err = json.Unmarshal(b, new(any)) // returns the reason
 		var syntax *json.SyntaxError
 		if errors.As(err, &syntax) {
-			before := b[:max(syntax.Offset-1, 0)] // the wrong byte can be a line break
+			before := b[:max(syntax.Offset-1, 0)] // without the wrong byte: if it is a line break, it must not count
 			return nil, fmt.Errorf("%s, line %d: %w", path, 1+bytes.Count(before, []byte("\n")), err)
 		}
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -76,6 +76,7 @@ func (r *fileResolver) Validate(app *kong.Application) error {
 	if err != nil {
 		return err
 	}
+	// null would count as "not set", and the node would then run without access control.
 	if folder, ok := r.values["secure"]; ok && folder == nil {
 		return fmt.Errorf("%s: \"secure\" is null; that must not turn access control off. Name the folder, or remove the field", r.path)
 	}

@@ -28,7 +28,7 @@ type Result struct {
 	RunID    event.RunID    `json:"runId,omitempty"`
 	ThreadID event.ThreadID `json:"threadId,omitempty"`
 	Grammar  event.Grammar  `json:"grammar,omitempty"`
-	// Events is the number of recorded events of the run. Added of them were written by this import.
+	// Events is the number of recorded events of the run. Added is how many of them this import has written.
 	Events int `json:"events"`
 	Added  int `json:"added"`
 	// Notes say how the run differs from its recording.
@@ -160,8 +160,8 @@ func (p *planner) open(ctx context.Context, name string, read func(in io.Reader,
 	return read(io.TeeReader(in, copied), copied)
 }
 
-// start begins the job for a recording. The job waits for the one before it in its thread, and for the one that wants
-// the same run id. So the order of the files decides the order in a thread, and which run keeps its id.
+// start begins the job for a recording, which is one run as a file has it. The job waits for the one before it in its thread,
+// and for the one that wants the same run id. So the order of the files decides the order in a thread, and which run keeps its id.
 func (p *planner) start(ctx context.Context, file string, r *recording) error {
 	size := min(r.size(), inFlightBytes)
 	if err := p.memory.Acquire(ctx, size); err != nil {
@@ -209,7 +209,8 @@ func concernsOneRun(err error) bool {
 		errors.As(err, &problem) && slices.Contains(rejections, problem.Status)
 }
 
-// plan returns the load for a recording. A run without a recorded id gets the name of its file.
+// plan returns the [load] for a recording: the ids that the run wants, and all else that is needed to write it. A run without
+// a recorded id gets the name of its file.
 func (p *planner) plan(file string, r *recording) *load {
 	name := filepath.Base(file)
 	if file == "-" {
@@ -234,6 +235,7 @@ func (p *planner) plan(file string, r *recording) *load {
 		l.result.Grammar = event.GrammarLenient
 		l.addNote("it is lenient, because it breaks the strict grammar: %v", r.violation)
 	}
+	// The run began in the file while another one was open, and some events do not show to which of the two they belong.
 	if r.inside != nil {
 		l.addNote("it is inside run %q, so it got all events between its start and its end", r.inside.id)
 	}

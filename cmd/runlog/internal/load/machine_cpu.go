@@ -18,6 +18,7 @@ func busySeconds() float64 {
 	}
 	first, _, _ := strings.Cut(string(b), "\n")
 	total := 0.0
+	// The fields of the first line, from index 0: "cpu" user nice system idle iowait irq softirq steal guest guest_nice.
 	for i, field := range strings.Fields(first) {
 		if i == 0 || i == 4 || i == 5 || i > 8 {
 			continue // the label, idle, iowait, and fields that are already included in user time

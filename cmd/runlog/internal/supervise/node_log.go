@@ -13,7 +13,8 @@ const (
 	maxLineBytes = 4096
 )
 
-// IgnoredWarning is the message with which a node logs unknown names. It is the only warning that is reported.
+// IgnoredWarning is the message that a node logs when a request has fields or parameters that it does not know. It is the only
+// warning that a nodeLog reports.
 const IgnoredWarning = "unknown names in a request were ignored"
 
 // nodeLog receives the output of a child and writes all of it to the log file. It also reports lines with an
