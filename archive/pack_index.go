@@ -31,7 +31,8 @@ const indexLevel = event.LevelRetries
 // Indexes returns the source from which the state machine reads the catalogs of packs.
 func (a *Archive) Indexes() fsm.IndexSource { return a.reader }
 
-// indexWeight is what a request for a catalog counts in [maxRequestBytes].
+// indexWeight is the number of bytes with which the download of a catalog counts in [maxRequestBytes], the limit for all
+// downloads in progress. The real size is not known before.
 const indexWeight = 8 << 20
 
 // ReadIndex implements [fsm.IndexSource]. It tells the leader of a catalog that is missing or damaged.
@@ -151,6 +152,7 @@ func (s packIndexer) run(ctx context.Context) {
 			if failure == nil || errors.Is(failure, errPackUnread) {
 				err := s.indexPack(ctx, id)
 				if err == nil {
+					// If the state has applied entries meanwhile, the cluster is not idle.
 					if s.State.Applied() != applied {
 						sleep.For(ctx, min(indexRest*time.Since(began), time.Minute))
 					}
@@ -160,6 +162,7 @@ func (s packIndexer) run(ctx context.Context) {
 			}
 			s.unindexed.add(id)
 		}
+		// After returns the time of the next attempt. It is also called without a failure, which resets the backoff.
 		if again := retry.After(failure); failure != nil && ctx.Err() == nil {
 			s.logger.Warn("a pack gets no search index yet, so searches read its runs", "error", failure)
 			s.pauseUntil(ctx, again)
@@ -217,6 +220,7 @@ func (s packIndexer) writeDerived(ctx context.Context, pack *fsm.Pack) error {
 	return s.putIndex(ctx, pack.ID, catalog)
 }
 
+// newCatalog returns a builder that never pauses: the function with which a caller could throttle it does nothing.
 func newCatalog() *index.Builder { return index.NewBuilder(func() error { return nil }) }
 
 // buildIndex reads the runs of a committed pack. If one of them is deleted later, the pack is rewritten.
@@ -237,8 +241,8 @@ func (s packIndexer) buildIndex(ctx context.Context, pack *fsm.Pack) (*index.Bui
 	return catalog, rows, nil
 }
 
-// putDraftedIndex writes the catalog of a pack that was just committed. If that fails, or a run has changed since the draft,
-// the [packIndexer] does it.
+// putDraftedIndex writes the catalog of a pack that was just committed. d is the pack as it was built before its upload, with
+// its catalog. If the write fails, or a run has changed since the draft, the [packIndexer] does it.
 func (s *session) putDraftedIndex(ctx context.Context, id event.PackID, d *draft) {
 	// The draft's catalog is right if the pack's runs are still as they were when the draft read them (d.rows.runs).
 	if d.catalog != nil {

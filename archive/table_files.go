@@ -14,8 +14,8 @@ import (
 	"github.com/runlog/runlog/fsm/index"
 )
 
-// Each pack has three Parquet files for SQL engines (package tables). The leader writes them after the pack's commit, and
-// deletes them before it replaces the pack.
+// A pack is an object in the archive with many ended runs. Each pack has three Parquet files for SQL engines (package tables).
+// The leader writes them after the pack's commit, and deletes them before it replaces the pack. A [session] does this work.
 
 func tableKeys(pack *fsm.Pack) [tables.Count]string { return tables.Keys(pack.LastEnd, pack.ID.Name()) }
 
@@ -68,6 +68,7 @@ func (s *session) buildTables(ctx context.Context, pack *fsm.Pack, drafted *pack
 	if drafted != nil && slices.Equal(runs, drafted.runs) {
 		return drafted.tables.Close()
 	}
+	// With this context, a pack of the usual size is downloaded in one request, instead of block by block.
 	ctx = s.withPackIfSmall(ctx, pack)
 	// Build the pack again without storing it, only to get the rows.
 	w := s.State.NewPackWriter(io.Discard)

@@ -19,8 +19,8 @@ func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) 
 	return sendRetry(ctx, c, id, event.LevelRetries, "a retry", nil)
 }
 
-// ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone: by a step that began
-// after its failure, or by a deferred child. The steps that have finished keep their results all the same.
+// ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone, as a refund undoes a charge:
+// by a step that began after its failure, or by a deferred child. The steps that have finished keep their results all the same.
 //
 // It also skips later runs of the thread that have ended without a step, a child, a tool call or a reply: see
 // [CreatedRun.PassedRunIDs].
@@ -28,9 +28,9 @@ func (c *Client) ForceRetry(ctx context.Context, id event.RunID) (CreatedRun, er
 	return sendRetry(ctx, c, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
 }
 
-// RetryFrom is like [Client.Retry], but also runs the top-level step from again, and all that came after it. from is the
-// [event.Step.Name], such as "model#2". Nothing is undone, and the steps keep their keys. So if a later step may have had an effect,
-// the retry needs force. The credential also needs the verb write.
+// RetryFrom is like [Client.Retry], but also repeats one top-level step and all that came after it. The parameter from is that
+// step's [event.Step.Name], such as "model#2". Nothing is undone, and the steps keep their keys. So if a later step may have had
+// an effect, the retry needs force. The credential also needs the verb write.
 func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, force bool) (CreatedRun, error) {
 	body, err := json.Marshal(map[string]any{"from": from, "force": force})
 	if err != nil {
@@ -39,9 +39,10 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 	return sendRetry(ctx, c, id, event.LevelLifetimes, "a retry from a step", body)
 }
 
-// RetryKept is like [Client.Retry], but also runs the failed steps again that a plain retry keeps as failed, and names in
-// [CreatedRun.KeptFailures]. For such a step, the log cannot tell whether it has failed beside other work, or whether the
-// agent has handled the failure and gone on. So first check that no fallback has done its work instead. force is as in
+// RetryKept is like [Client.Retry], but also repeats the steps of [CreatedRun.KeptFailures].
+//
+// A plain retry keeps a step as failed if the log cannot tell whether it has failed beside other work, or whether the agent has
+// handled the failure and gone on. So first check that no fallback has done the step's work instead. force is as in
 // [Client.ForceRetry]. The credential also needs the verb write.
 func (c *Client) RetryKept(ctx context.Context, id event.RunID, force bool) (CreatedRun, error) {
 	body := fmt.Appendf(nil, `{"retryKept":true,"force":%t}`, force)

@@ -71,7 +71,8 @@ func (c *finder) Sync(ctx context.Context, q SyncQuery) iter.Seq2[SyncItem, erro
 const (
 	// syncWait is how long a request waits for a change. So it is also the time between two [SyncProgress].
 	syncWait = 5 * time.Second
-	// syncPause is for a node that stops, because it responds at once.
+	// syncPause is the pause after a poll without news, and after a failed read. A node that is stopping responds at once
+	// instead of waiting, so without the pause Sync would spin.
 	syncPause = 50 * time.Millisecond
 
 	codeChangesGone = "changes_gone"
@@ -152,7 +153,9 @@ func (s *syncer) poll(ctx context.Context) error {
 	return nil
 }
 
-// read is linearizable, so a node that is cut off cannot hold the program up. The node may wait before it responds.
+// read sends a GET and decodes the response into v. wait is how long the node may wait for a change, or 0.
+//
+// The read is linearizable. So a node that is cut off from the cluster fails, instead of reporting "no changes" for ever.
 func (s *syncer) read(ctx context.Context, path string, q url.Values, wait time.Duration, v any) error {
 	q.Set("consistency", "linearizable")
 	setText(q, "prefix", s.Prefix)
@@ -163,6 +166,7 @@ func (s *syncer) read(ctx context.Context, path string, q url.Values, wait time.
 			q.Set("waitMs", strconv.FormatInt(wait.Milliseconds(), 10))
 			r.waitUntil, r.isLongPoll = time.Now().Add(wait), true
 		} else {
+			// A list can take longer than the usual timeout of one attempt.
 			r.timeout = max(s.servers.attempt, scanTimeout)
 		}
 		a, err := s.servers.do(ctx, r)

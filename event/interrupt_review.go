@@ -8,22 +8,28 @@ import (
 
 // A person approves one tool call with its arguments. Later events could replace that call, or reuse its id, so that the
 // approval would count for another call. This file has what nodes and Apply need to prevent that.
+//
+// A run brings its decisions on interrupts in its RUN_STARTED. The list input.resume has one entry for each, such as
+// {"interruptId":"i1","status":"resolved","payload":{"approved":true}}.
 
-// AskedByKey is a field in the metadata of an entry of resume. It names the interrupted run. The decision is rejected if the
-// interrupt with that id now comes from another run.
+// AskedByKey is a field in the metadata of an entry of input.resume. It names the interrupted run. The decision is rejected if
+// the interrupt with that id now comes from another run.
 const AskedByKey = "runlog.askedBy"
 
 // Review is a version number for an optimistic check. Before a node proposes an event, it checks that each approval still
 // refers to the call that its approver saw. That needs transcripts, which Apply cannot read. So the node sends the version
 // of the thread at its check, and Apply only verifies that this version is not outdated. 0 means no review.
 //
-// Two kinds of events can conflict: decisions, and events for which [ListsCalls] is true. So a thread has two versions. The
-// version for a decision grows with each event that lists calls, and with each run that ends. The version for an event that
-// lists calls grows with the approvals.
+// Two kinds of events can conflict: decisions, and events that can replace calls ([ListsCalls]). Each kind has its own version
+// of the thread, which grows with what could make its check outdated:
+//
+//   - The version for a decision grows with each event that lists calls, and with each run that ends.
+//   - The version for an event that lists calls grows with the approvals.
 type Review uint64
 
-// ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, a RUN_STARTED whose messages
-// have calls, a [TakenEventName], or the [TakeRecord] before it. Apply uses it, so the rules must not change.
+// ListsCalls reports whether an event can put whole calls into a transcript. These are a MESSAGES_SNAPSHOT, a RUN_STARTED whose
+// messages have calls, and the two events with which a run takes over the messages of a queued run ([TakeRecord] and
+// [TakenEventName]). Apply uses it, so the rules must not change.
 func ListsCalls(e *Event) bool {
 	return ListsMessages(e) && (e.Header.Type != TypeRunStarted || inputHasCalls(e.Raw))
 }
@@ -59,8 +65,8 @@ type Decision struct {
 	Permits bool
 }
 
-// DecisionsOf returns the decisions of a RUN_STARTED, bare or wrapped, by the ids of their interrupts. Apply stores the result,
-// so the rules must not change.
+// DecisionsOf returns the decisions of a RUN_STARTED, by the ids of their interrupts. The event can be inside the wrapper of
+// [Wrap]. Apply stores the result, so the rules must not change.
 func DecisionsOf(started []byte) map[string]Decision {
 	decisions := make(map[string]Decision)
 	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "resume"))
@@ -117,7 +123,8 @@ func SpellingsOfCall(id string) []string {
 	return []string{id, transcriptSuffix.ReplaceAllString(id, "")}
 }
 
-// HasCall reports whether the run has a call with this id that waits for its result, or a result with this id.
+// HasCall reports whether the events that w has checked so far have a call with this id that waits for its result, or a result
+// with this id. A [Walk] checks the events of one run against the grammar of AG-UI.
 func (w *Walk) HasCall(id string) bool {
 	return w.find(SpanToolCall, id) >= 0 || w.used(HashID(spanResult, id))
 }

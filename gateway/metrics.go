@@ -52,7 +52,7 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 // request returns a function that records requests to a route. Finding a histogram by its labels costs more than
 // recording a value, so each histogram is looked up once.
 func (m *metrics) request(route string) func(status int, took time.Duration) {
-	observers := make([]func() prometheus.Observer, 6)
+	observers := make([]func() prometheus.Observer, 6) // by the first digit of the status; 0 is not used
 	for class := range observers {
 		observers[class] = sync.OnceValue(func() prometheus.Observer {
 			return m.requests.WithLabelValues(route, strconv.Itoa(class)+"xx")

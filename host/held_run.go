@@ -15,8 +15,8 @@ import (
 // into AG-UI events, and its writer appends them to the log.
 //
 // Before the agent gets the run's input, the host writes the mark, which is the event acp.handed. If the host dies, the mark tells
-// the next host that the agent may have acted on the input. To save a commit, the mark can be sent early, together with the request
-// that creates the run.
+// the next host that the agent may have acted on the input. To save a commit, the host can send the mark together with the
+// request that creates the run. That is the "early mark".
 type heldRun struct {
 	unreserve     func() // removes the run from the host's activeRuns
 	session       *session
@@ -55,12 +55,12 @@ func (h *Host) newHeldRun(entry *activeRun, handle *client.Handle, in translatio
 func (r *heldRun) id() event.RunID        { return r.handle.Run().RunID }
 func (r *heldRun) thread() event.ThreadID { return r.handle.Run().ThreadID }
 
-// markHanded writes the mark that the agent is about to get the run's request, unless it is written already.
-func (r *heldRun) markHanded(native string) error {
+// markHanded writes the mark that the agent is about to get the run's input, unless it is written already.
+func (r *heldRun) markHanded(agentSessionID string) error {
 	if r.markedEarly() {
 		return nil
 	}
-	r.writer.add(translation.Handed(native))
+	r.writer.add(translation.Handed(agentSessionID))
 	return r.writer.flush()
 }
 
@@ -91,7 +91,7 @@ func (r *heldRun) write(events func(*translation.Scribe) []event.Event) bool {
 	return !r.ended
 }
 
-// busy reports whether a call of the turn has no result yet.
+// busy reports whether a tool call of the agent has no result yet.
 func (r *heldRun) busy() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
+// A turn is the agent's work on one prompt. It spans several runs if the agent asks the user in between.
+//
 // This file closes stale interrupts: those that are pending although their turn has ended. For example:
 //
 //  1. Run A ends with an interrupt that asks for permission for a tool call.
@@ -83,6 +85,7 @@ func (c *interruptCloser) close(ctx context.Context, interrupt event.Interrupt) 
 	if err != nil {
 		return err
 	}
+	// Step 5 of the example is needed only if the thread's last turn has ended in the cancelled run.
 	if closing.cancelledRun == "" || closing.cancelledRun != c.lastTurnRun {
 		return nil
 	}
@@ -100,11 +103,13 @@ func (c *interruptCloser) writeRun(ctx context.Context, id event.RunID, events [
 
 // planClosingRun reads from the log what has become of an interrupt. id is that of the closing run.
 func (c *interruptCloser) planClosingRun(ctx context.Context, id event.RunID, interrupt event.Interrupt) (closingRun, error) {
+	// Read the runs from the first one of the interrupt's turn to the newest one of the thread.
 	sinceTurnStart, err := runsAround(ctx, c.client, c.thread, interrupt.RunID, endsTurn)
 	if err != nil {
 		return closingRun{}, err
 	}
 	undecided := closingRun{status: "cancelled"}
+	// A decision is in the input of the next run. Runs that the host has written for its own bookkeeping do not count.
 	nextRun, found := sinceTurnStart.after(interrupt.RunID).firstOfAgent()
 	if !found {
 		return undecided, nil

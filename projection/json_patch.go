@@ -9,7 +9,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file applies a JSON Patch (RFC 6902) as the published client does. The client drops operations of an unknown kind, and then
+// This file applies a JSON Patch (RFC 6902) as the published client of AG-UI does (npm @ag-ui/client), so that runlog and a
+// frontend compute the same document. "The client" always means that library. It drops operations of an unknown kind, and then
 // calls applyPatch(document, patch, validate = true) of npm fast-json-patch 3.1.1. That library differs from the RFC in some
 // points, and this code does the same:
 //
@@ -34,7 +35,7 @@ const (
 	maxDocumentDepth = 1024
 )
 
-// parsePatch parses a patch. It returns false if the client's enforcement rejects it.
+// parsePatch parses a patch. It returns false if the client would reject it as malformed.
 func parsePatch(raw []byte) ([]patchOp, bool) {
 	var ops []patchOp
 	it := scan.Elements(raw)
@@ -131,6 +132,7 @@ func (d *document) apply(ops []patchOp) bool {
 			return false
 		}
 	}
+	// remove has only marked the removed fields, so that it could be undone. Now drop them from their objects (d.shrunk).
 	for _, o := range d.shrunk {
 		o.compact()
 	}
@@ -138,7 +140,8 @@ func (d *document) apply(ops []patchOp) bool {
 	return true
 }
 
-// applyOp applies one operation, and records how to undo it. It returns false if the operation fails.
+// applyOp applies one operation, and records how to undo it. It returns false if the operation fails. The last argument of
+// [document.find] says whether indexes are read strictly, and that of [document.add] whether an index may be after the end.
 func (d *document) applyOp(op patchOp) bool {
 	if isForbiddenPath(op.path) || isForbiddenPath(op.from) {
 		return false
@@ -281,7 +284,7 @@ func (d *document) add(path []string, n *jsonNode, clamp bool) bool {
 		i = min(i, len(parent.arr))
 		parent.arr = slices.Insert(parent.arr, i, n)
 		d.undo = append(d.undo, func() { parent.arr = slices.Delete(parent.arr, i, i+1) })
-		return d.grow(n.sizeOf()+1, n, len(path))
+		return d.grow(n.sizeOf()+1, n, len(path)) // 1 for the comma
 	}
 	return false
 }
@@ -299,7 +302,7 @@ func (d *document) setField(o *objectNode, key string, n *jsonNode, depth int) b
 		delete(o.index, key)
 		o.fields = o.fields[:len(o.fields)-1]
 	})
-	return d.grow(n.sizeOf()+len(name)+2, n, depth)
+	return d.grow(n.sizeOf()+len(name)+2, n, depth) // 2 for the colon and the comma
 }
 
 func (d *document) replace(path []string, n *jsonNode) bool {

@@ -12,6 +12,10 @@ import (
 // A prompt is the conversation that a host sends to a model. This file selects its messages from a transcript: it shortens the
 // conversation to a size limit, and adds a note if messages are left out. It keeps or omits whole groups. A [messageGroup] is one
 // message, followed by the results of its tool calls.
+//
+// This is the same work as for an [Envelope], which packs a conversation for a new run. So it uses the same types: a [Packing]
+// has the limit and the options, and a [Rehydration] is the result. An activity is a message of AG-UI that is no part of the
+// dialogue, such as a progress display.
 
 // ForPrompt selects the messages of a transcript as [Envelope] does for the format of a provider, but leaves their conversion
 // to [export.Convert]. It also keeps the activities that can be part of a model's reply. The result shares no memory with
@@ -34,12 +38,15 @@ func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) 
 	msgs := transcript.(*transcriptFold).history()
 	groups := groupsWith(msgs, activityGroup)
 	addOmissionNote := withSystemOmissionNote
+	// A run that began under older rules must get the same prompt as then, because the names of its steps depend on it.
 	if !p.OlderRun {
 		addOmissionNote = withOmissionNote
 		reserveAlternationNotes(groups)
 	}
+	// A host sends the result to the provider as it is, so it must have the newest message.
 	p.ForHost = true
 	kept, r := p.pack(msgs, groups, p.fitPrompt(groups, replies))
+	// r.Omitted does not count activities. If only those were dropped, no note is needed.
 	if len(kept) < len(groups) && r.Omitted > 0 {
 		kept = addOmissionNote(kept, r.Omitted)
 	}
@@ -59,6 +66,7 @@ func (p Packing) PromptOptions() export.Options {
 // activities. Such an activity must be kept, because a reply can consist of nothing else. The group has content only for a picture.
 func activityGroup(m *message) []messageGroup {
 	kind := decoded(m.activityType)
+	// A message that has come back from an envelope, or that is marked as untrusted, is never part of a prompt.
 	if kind != "file" && kind != "custom" || m.isFromEnvelope() || m.untrusted() {
 		return nil
 	}
@@ -89,6 +97,7 @@ func withLaterResults(groups []messageGroup, before, later map[string]*message) 
 	changed, endsWithReply := false, false
 	for _, g := range groups {
 		for i, m := range g.messages {
+			// The result of a tool that the provider runs itself (providerTool), such as a web search, is part of the reply.
 			if m.role != roleActivity && !m.meta.isTrue("providerTool") {
 				endsWithReply = m.role == roleAssistant
 			}

@@ -1,7 +1,8 @@
 package projection
 
-// MarshalBinary returns the fold's checkpoint: the messages (each once), their order in the array, the calls whose arguments are
-// being sent, the unique ids, the open chunk streams, the open spans, the newest summary, and whether it has had a snapshot.
+// MarshalBinary returns a checkpoint of the transcript, from which its computation can continue. It has, in this order: the
+// messages (each once), their order in the transcript, the calls whose arguments are being sent, the unique ids, the open chunk
+// streams, the open spans (what has had a START event and no END yet), the newest summary, and whether a MESSAGES_SNAPSHOT came.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(t.kind(), transcriptVersion, t.Size())
 	// One message can be at several positions of the array. So table has each message once, and order has an index for each position.
@@ -38,6 +39,7 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	return e.B, nil
 }
 
+// kind tells a checkpoint by the present rules from one by the rules of older runs: see [KindLevel15Transcript].
 func (t *transcriptFold) kind() Kind {
 	if t.ids.level15 {
 		return KindLevel15Transcript
@@ -51,7 +53,7 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 	if err != nil {
 		return err
 	}
-	n := newTranscript()
+	loaded := newTranscript()
 	table := make([]*message, d.count())
 	for i := range table {
 		table[i] = d.message()
@@ -61,21 +63,21 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 		if i >= uint64(len(table)) {
 			return ErrCorrupt
 		}
-		n.push(table[i])
+		loaded.push(table[i])
 	}
 	for range d.count() {
 		key := d.Text()
-		n.streaming[key] = d.Flag()
+		loaded.streaming[key] = d.Flag()
 	}
-	d.uniqueIDs(&n.ids)
-	d.chunkStreams(&n.chunks)
-	d.spans(&n.spans)
-	d.summary(&n.summary)
-	n.hasSnapshot, n.ids.level15 = d.Flag(), t.ids.level15
+	d.uniqueIDs(&loaded.ids)
+	d.chunkStreams(&loaded.chunks)
+	d.spans(&loaded.spans)
+	d.summary(&loaded.summary)
+	loaded.hasSnapshot, loaded.ids.level15 = d.Flag(), t.ids.level15
 	if err := d.end(); err != nil {
 		return err
 	}
-	*t = *n
+	*t = *loaded
 	return nil
 }
 

@@ -9,12 +9,15 @@ import "slices"
 //  2. The newest user message.
 //  3. As many of the newest groups as fit. The oldest of them can have cut texts.
 //
-// "Room" is a number of characters. An [envelopeWriter] measures a group in the format of the output.
+// "Room" is a number of characters. An [envelopeWriter] measures a group in the format of the output. It is also a
+// [providerMeasure] if that is a model provider's format. A [Packing] has the limit and the options.
 
 // maxNoteChars is enough room for the note that older messages are left out, in a provider's format.
 const maxNoteChars = 600
 
-// fit returns the groups to keep. A part of the limit is reserved for text that runlog adds.
+// fit returns the groups to keep. A part of the limit is reserved for text that runlog adds, at first enough for any format. If
+// a prompt then loses its newest message, fit tries again with only the reserve that a provider's format needs. If that fails,
+// too, it keeps nothing, because a model would repeat a tool call that it does not see.
 func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
 	kept := p.fitInto(w, groups, p.MaxChars-explanationChars)
 	if !p.lacksRequiredMessage(w, kept, groups) {
@@ -27,7 +30,8 @@ func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
 	return nil
 }
 
-// lacksRequiredMessage reports whether kept lacks the newest message, although it is a prompt that needs it: see [Packing.ForHost].
+// lacksRequiredMessage reports whether kept lacks the newest message although it must have it. It must if a host sends the
+// result to a provider as it is ([Packing.ForHost]), unless the run follows older rules ([Packing.OlderRun]).
 func (p Packing) lacksRequiredMessage(w envelopeWriter, kept, all []messageGroup) bool {
 	_, isProvider := w.(providerMeasure)
 	return isProvider && p.ForHost && !p.OlderRun && newestID(kept) != newestID(all)
@@ -46,7 +50,9 @@ func (p Packing) fitInto(w envelopeWriter, groups []messageGroup, room int) []me
 	currentTurn := sinceUserMessage(conversation)
 	room = roomBesidePinned(w, currentTurn, room)
 	kept := newestThatFit(w, conversation, room)
-	mayLackUserMessage := len(currentTurn) > 1 && len(kept) <= len(currentTurn) // or it is cut
+	// If kept does not reach back beyond the current turn, the user message that begins the turn is missing, or is the oldest
+	// kept group and may be cut. fitTurn then gives that message room first.
+	mayLackUserMessage := len(currentTurn) > 1 && len(kept) <= len(currentTurn)
 	if mayLackUserMessage && !p.OlderRun {
 		kept = fitTurn(w, currentTurn, room)
 	}
@@ -137,7 +143,7 @@ func sinceUserMessage(groups []messageGroup) []messageGroup {
 	return nil
 }
 
-// newestID returns the id of the last message that is no activity.
+// newestID returns the id of the last message that is no activity. The group of an activity has a messageCount of 0.
 func newestID(groups []messageGroup) string {
 	for _, g := range slices.Backward(groups) {
 		if g.messageCount > 0 {

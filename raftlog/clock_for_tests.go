@@ -45,7 +45,8 @@ func (s *Skipper) Skip(ctx context.Context, ms int64) error {
 	lt.skippedMs.Add(ms)
 	s.mu.Unlock()
 	defer s.leadership.changed.Notify() // the loops of the leader set their timers again
-	// The state learns the time only from an entry. This command changes nothing, but its entry has the new time.
+	// The state learns the time only from an entry. SetClock with the present value changes nothing, but its entry has the new
+	// time.
 	_, err := s.propose(context.WithoutCancel(ctx), event.SetClock{AheadMs: s.state.Clock().AheadMs})
 	return err
 }

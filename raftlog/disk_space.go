@@ -39,7 +39,7 @@ type spaceMonitor struct {
 	logger         *slog.Logger
 
 	short atomic.Bool   // this node is the leader and rejects commands that make the log grow
-	low   chan struct{} // has a token after this node's disk has become low
+	low   chan struct{} // gets a signal when this node's disk becomes low; the log's compaction reads it
 }
 
 // run checks the disk space regularly until ctx ends.
@@ -75,8 +75,8 @@ func (s *spaceMonitor) run(ctx context.Context) {
 }
 
 // shrinkLog starts a compaction of the log when the disk becomes low. Followers that are far behind then need a copy
-// of the state, but the space of the old log is free at once. This can be many segments, because the WAL starts a new
-// one, with 64 MiB of disk, each time that it removes the end of its log.
+// of the state, but the space of the old log is free at once. Even a short log can take much space: each time the WAL cuts
+// entries off its end, it starts a new segment, which takes 64 MiB of disk.
 func (s *spaceMonitor) shrinkLog(level diskspace.Level) {
 	if level != diskspace.Low {
 		return

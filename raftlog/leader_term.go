@@ -30,8 +30,10 @@ func beginLeaderTerm(term uint64, base event.Time, asleep func() time.Duration) 
 }
 
 // now returns the log time. Within a term, it follows this node's monotonic clock, so a change of the wall clock
-// neither stops nor shortens leases. The monotonic clock stops while the machine is suspended. If all members are
-// suspended together, no other node takes over, so this time is added. It is exact only to about a second, because
+// neither stops nor shortens leases.
+//
+// The monotonic clock stops while the machine is suspended. If all members are suspended together, as on one laptop, no other
+// node takes over, and the log time would fall behind. So the suspended time is added. It is cut to whole seconds, because
 // the two clocks that measure it cannot be read at the same moment.
 func (t *leaderTerm) now() event.Time {
 	passed := time.Since(t.since) + (t.asleep() - t.slept).Truncate(time.Second)

@@ -21,7 +21,7 @@ var (
 	ErrClosed = errors.New("the node is closing")
 )
 
-// errNotAppended marks a group that is not in the log and never will be.
+// errNotAppended is the outcome of a command, or of a group of commands, that is not in the log and never will be.
 var errNotAppended = errors.New("not appended")
 
 // errNoResponse is the outcome of a command that was sent, if nobody waited for its response any longer.

@@ -52,24 +52,24 @@ func (c *hashCheck) run(ctx context.Context) {
 			return
 		}
 		// index is what this node had applied one tick ago. By now, the others have applied it, too.
-		now := c.compare(ctx, index)
+		current := c.compare(ctx, index)
 		if ctx.Err() != nil {
 			return // the node closes, and its requests were cancelled
 		}
-		c.latest.Store(&now)
-		if now.confirmed {
+		c.latest.Store(&current)
+		if current.confirmed {
 			c.confirmedAt.Store(index)
 		}
-		if now.status == stateDiverged {
-			c.failStop(fmt.Errorf("%w: at entry %d it has %016x, %s", damage.ErrDiverged, index, now.local, now.others()))
+		if current.status == stateDiverged {
+			c.failStop(fmt.Errorf("%w: at entry %d it has %016x, %s", damage.ErrDiverged, index, current.local, current.others()))
 			return
 		}
 		// Log a difference only when the set of differing members changes.
-		if now.status == stateDisputed && !slices.Equal(now.differ, last.differ) {
-			c.logger.Error("states differ between nodes", "index", index, "hash", now.hashOf(c.self), "others", now.others(),
-				"majority", now.confirmed)
+		if current.status == stateDisputed && !slices.Equal(current.differ, last.differ) {
+			c.logger.Error("states differ between nodes", "index", index, "hash", current.hashOf(c.self), "others", current.others(),
+				"majority", current.confirmed)
 		}
-		last = now
+		last = current
 	}
 }
 
@@ -128,15 +128,16 @@ type hashComparison struct {
 	hashes    map[string]uint64
 }
 
-// agree compares with the majority of the voters, because clients got their results from a state that a majority has.
-// hashes does not contain the members that could not respond.
+// agree compares this node's hash (local) with the hashes of the members at one log index. The majority of the voters decides
+// which hash is right, because clients got their results from a state that a majority has. hashes does not contain the members
+// that could not respond.
 func agree(index, local uint64, hashes map[string]uint64, members []raft.Server) hashComparison {
-	a := hashComparison{index: index, local: local, hashes: hashes}
+	result := hashComparison{index: index, local: local, hashes: hashes}
 	voters, votes := 0, map[uint64]int{}
 	for _, s := range members {
 		h, reported := hashes[string(s.ID)]
 		if reported && h != local {
-			a.differ = append(a.differ, string(s.ID))
+			result.differ = append(result.differ, string(s.ID))
 		}
 		if s.Suffrage == raft.Voter {
 			voters++
@@ -145,22 +146,22 @@ func agree(index, local uint64, hashes map[string]uint64, members []raft.Server)
 			}
 		}
 	}
-	slices.Sort(a.differ)
+	slices.Sort(result.differ)
 	quorum := voters/2 + 1
-	a.confirmed = votes[local] >= quorum
+	result.confirmed = votes[local] >= quorum
 	for h, count := range votes {
 		if h != local && count >= quorum {
-			a.status = stateDiverged
-			return a
+			result.status = stateDiverged
+			return result
 		}
 	}
 	switch {
-	case len(a.differ) > 0:
-		a.status = stateDisputed
-	case a.confirmed:
-		a.status = stateConfirmed
+	case len(result.differ) > 0:
+		result.status = stateDisputed
+	case result.confirmed:
+		result.status = stateConfirmed
 	}
-	return a
+	return result
 }
 
 // others lists the hashes of the members that differ.
@@ -188,11 +189,12 @@ type StateHashArgs struct{ Index uint64 }
 type StateHashReply struct {
 	Known bool
 	Hash  uint64
-	// NodeID is the node that responds. Older versions name it only in the greeting of the connection.
+	// NodeID is the node that responds. Older versions leave it empty, and name themselves only when the connection opens.
 	NodeID string
 }
 
-// countsFor reports whether the reply has the hash of that member. One hash must not count twice.
+// countsFor reports whether the reply has the hash of that member. After a change of addresses, another node can respond at the
+// member's address. That node's hash must not count twice.
 func (r *StateHashReply) countsFor(member raft.ServerID) bool {
 	return r.Known && (r.NodeID == "" || r.NodeID == string(member))
 }

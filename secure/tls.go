@@ -7,7 +7,9 @@ import (
 	"time"
 )
 
-// The TLS configurations of a node: for HTTPS, and for both ends of the connections between nodes.
+// The TLS configurations of a node: for HTTPS, and for both ends of the connections between nodes. They come from the node's
+// [Folder], which holds its certificates and the cluster's CAs, and reloads them when their files change. The CAs "cover" a
+// certificate if it is valid and one of them has signed it.
 
 // HTTPS returns the configuration of the HTTPS server. Each new connection uses the files of that moment.
 //
@@ -46,7 +48,7 @@ func (f *Folder) NodeServer() *tls.Config {
 		ClientCAs:              files.cas,
 		VerifyConnection:       func(c tls.ConnectionState) error { return files.checkNode(c, x509.ExtKeyUsageClientAuth) },
 		SessionTicketsDisabled: true,
-		// Large records need fewer system calls, and no user waits for the first byte.
+		// Large TLS records need fewer system calls, and no user waits for the first byte.
 		DynamicRecordSizingDisabled: true,
 	}
 }

@@ -33,17 +33,18 @@ func (c *Config) ports(h http.Handler) (_ []port, err error) {
 		serve = gateway.NewSecureServer
 	}
 	api := serve(h, c.log, c.Origins...)
-	// An open node on loopback rejects the web pages of other origins. This mark asks for that on any address.
+	// A node without access control rejects the requests of web pages of other origins, but only on a loopback address. With
+	// CheckOrigins, a mark in each request's context turns that check on for any address.
 	if c.CheckOrigins {
 		api.BaseContext = func(net.Listener) context.Context { return forwardedport.Mark(context.Background(), c.AdvertiseHTTP) }
 	}
 	ports := []port{{api, gateway.Listener(l)}}
 	if c.MetricsAddr != "" {
-		open, err := net.Listen("tcp", c.MetricsAddr)
+		metricsListener, err := net.Listen("tcp", c.MetricsAddr)
 		if err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
-		ports = append(ports, port{gateway.NewServer(monitoring(h), c.log, c.Origins...), open})
+		ports = append(ports, port{gateway.NewServer(monitoring(h), c.log, c.Origins...), metricsListener})
 	}
 	return ports, nil
 }
@@ -73,6 +74,7 @@ func serveWhile(ctx context.Context, ports []port, f func(context.Context) error
 		}()
 	}
 	err := f(ctx)
+	// Requests in progress get the same short time to finish as when a node stops because of a full disk.
 	drained, cancel := context.WithTimeout(context.Background(), fullDrain)
 	defer cancel()
 	var closing error

@@ -95,6 +95,8 @@ func (n *Node) run(ctx context.Context) error {
 			close(full)
 		}
 	})
+	// Wait for a reason to stop. drain is how long requests in progress may then take. n.broken gets the error of a port that no
+	// longer serves, and the node still closes in order. n.fatal gets an error after which it must stop at once.
 	var why error
 	drain := httpDrain
 	select {

@@ -11,7 +11,8 @@ import (
 // outcome the program had got last before the cancel. For example, "a#1" fails, and an errgroup cancels "b#1". The record of
 // "b#1" then has the cancelledAfter "a#1".
 
-// recordOutcome records that the function of the scope gets the outcome of a step.
+// recordOutcome records that the function of the scope gets the outcome of a step. A scope is the agent, or one attempt of a
+// step.
 func (s *scope) recordOutcome(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -19,7 +20,7 @@ func (s *scope) recordOutcome(name string) {
 }
 
 // watchCancel remembers the last outcome in the scope at the moment when ctx ends. cancelledAfter returns the value for
-// [record.CancelledAfter]. The caller must call stop.
+// [record.CancelledAfter]: the name of that step, or nil if ctx was not cancelled. The caller must call stop.
 func (s *scope) watchCancel(ctx context.Context) (cancelledAfter func() *string, stop func() bool) {
 	// The first call of outcome fixes its value. The AfterFunc below makes that call as soon as ctx ends.
 	outcome := sync.OnceValue(func() string {

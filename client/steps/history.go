@@ -59,15 +59,15 @@ func History(ctx context.Context) (c Conversation, err error) {
 		return c, err
 	}
 	// An earlier run may have resumed the same interrupt, begun the approved tools, and then failed. Add the results of those
-	// tools that the branch lacks (o.Result). o.Answered says that the branch has a result already.
-	for _, o := range x.earlier.tools {
-		// An outcome "interrupted" without a start record is from an older version of this package. Programs for that
-		// version take the result from Tool, so the call goes into CutOff instead.
-		own := x.journal.history(toolPrefix + escape(o.ToolCallID) + "#1")
-		if !o.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
-			c.CutOff = append(c.CutOff, o.ToolCallID)
-		} else if o.Result != nil {
-			c.addResult(o)
+	// tools that the branch lacks (tool.Result). tool.Answered says that the branch has a result already.
+	for _, tool := range x.earlier.tools {
+		// own is what this run's records say about the tool's step. An outcome "interrupted" without a start record is from an
+		// older version of this package. Programs for that version take the result from Tool, so the call goes into CutOff.
+		own := x.journal.history(toolPrefix + escape(tool.ToolCallID) + "#1")
+		if !tool.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
+			c.CutOff = append(c.CutOff, tool.ToolCallID)
+		} else if tool.Result != nil {
+			c.addResult(tool)
 		}
 	}
 	slices.Sort(c.CutOff)
@@ -75,20 +75,20 @@ func History(ctx context.Context) (c Conversation, err error) {
 }
 
 // addResult puts the result of an earlier tool behind its call, and behind the results that follow the call.
-func (c *Conversation) addResult(o *earlierStep) {
+func (c *Conversation) addResult(tool *earlierStep) {
 	var result struct {
 		MessageID         string
 		Content, Metadata json.RawMessage
 	}
-	_ = json.Unmarshal(o.Result, &result) // the node has made the event
-	m := fields{"id": result.MessageID, "role": "tool", "toolCallId": o.ToolCallID, "content": result.Content}
+	_ = json.Unmarshal(tool.Result, &result) // the node has made the event
+	m := fields{"id": result.MessageID, "role": "tool", "toolCallId": tool.ToolCallID, "content": result.Content}
 	if result.Metadata != nil {
 		m["metadata"] = result.Metadata
 	}
 	var message client.Message
 	_ = message.UnmarshalJSON(encode(m).Raw) // its fields have the right types
 	for at, m := range slices.Backward(c.Messages) {
-		if slices.ContainsFunc(m.ToolCalls, func(call client.MessageCall) bool { return call.ID == o.ToolCallID }) {
+		if slices.ContainsFunc(m.ToolCalls, func(call client.MessageCall) bool { return call.ID == tool.ToolCallID }) {
 			at++
 			for at < len(c.Messages) && c.Messages[at].Role == "tool" {
 				at++
@@ -99,8 +99,8 @@ func (c *Conversation) addResult(o *earlierStep) {
 	}
 }
 
-// readConversation reads the conversation, as far as the claim has not brought it. summarized is the conversation with
-// summaries, if the host uses them. claimed and summarized can be nil.
+// readConversation reads the conversation before a run. The response to the host's claim (claimed) can already have the messages
+// and the input, which saves reads. summarized is the conversation with summaries, if the host uses them. Both can be nil.
 func readConversation(ctx context.Context, c *client.Client, run event.Run, claimed *client.ClaimedRun, summarized *client.Transcript) (Conversation, error) {
 	fresh := client.Read{Linearizable: true}
 	// This read is only for the thread's interrupts.
@@ -123,7 +123,8 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 	if summarized != nil {
 		branch, err = c.SummarizedBranch(ctx, summarized.RunID, client.SummaryQuery{View: client.View{At: &summarized.Offset, Read: fresh}})
 	} else {
-		// The offset 1 includes only RUN_STARTED, which has the user's message, and nothing that a host has written.
+		// The offset 1 includes only RUN_STARTED, which has the user's message, and nothing that a host has written. A retry has
+		// the conversation and the input of the run that has failed first (firstRun).
 		branch.Branch, err = c.Branch(ctx, firstRun(run), client.View{At: new(event.Offset(1)), Read: fresh})
 	}
 	if err != nil {

@@ -54,8 +54,8 @@ type checkOutcome struct {
 const (
 	// checkWorkers is how many runs a check reads and replays at once.
 	checkWorkers = 16
-	// workerFor is how long an agent keeps its worker. An agent that needs longer has probably diverged, and the check waits
-	// seconds for its missing call. It frees the worker, so that such waits overlap.
+	// workerFor is how long a replay counts among the checkWorkers. An agent that needs longer has probably diverged, and the
+	// check then waits seconds for the missing call. That replay goes on, but the next one may start, so such waits overlap.
 	workerFor = 100 * time.Millisecond
 	// checkWithin limits the reads of one run, and then its agent.
 	checkWithin = 30 * time.Second
@@ -137,15 +137,16 @@ func (o CheckOptions) selects(run event.Run) bool {
 
 // replay calls the agent as the next host of a run would, but without a lease. It stops when the agent has called all
 // stored steps, or has failed to call one.
-func replay(host context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeWorker func()) (checkOutcome, error) {
+func replay(hostCtx context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeWorker func()) (checkOutcome, error) {
 	if run.Tail == 0 {
 		return checkOutcome{}, nil
 	}
-	// Describe the run as the next host would get it. The tail is at least 2, because the run can have grown since the list,
-	// and the journal reads no events of a shorter run. Open is empty, because a check withdraws nothing.
+	// Describe the run as the next host would get it, with a new epoch and a lease:
+	//   - The tail is at least 2. With a tail of 1, a host reads no events, but the run can have grown since it was listed.
+	//   - Open is empty, as if the last host had left no unfinished message or call, because a check must not withdraw them.
 	run.Epoch, run.Tail, run.Lease, run.Open, run.Wait = run.Epoch+1, max(run.Tail, 2), &event.Lease{}, &event.Open{}, nil
-	ctx, stop := context.WithCancelCause(host)
-	x := newExecution(host, config, newRunWriter(ctx, readOnlyRun{ctx, c, run}, stop), nil)
+	ctx, stop := context.WithCancelCause(hostCtx)
+	x := newExecution(hostCtx, config, newRunWriter(ctx, readOnlyRun{ctx, c, run}, stop), nil)
 	x.isCheck = true
 	defer x.close()
 	limit := time.AfterFunc(checkWithin, func() { stop(errTooSlow) })
@@ -153,6 +154,7 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	if err := x.prepare(); err != nil {
 		return checkOutcome{}, err
 	}
+	// root is the scope of the agent's function. root.order has the stored steps that the agent must call again.
 	root := newScope(x, nil, "", source{runID: firstRun(run)})
 	if !root.continued {
 		// The run has no stored steps to compare with.
@@ -168,7 +170,7 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	err := x.awaitAgent(isolate(func() error {
 		return x.callAgent(root, func(ctx context.Context) error { return agent(ctx, run) })
 	}))
-	// made is nil if no call is missing.
+	// missing is the first stored step that the agent has not called. If there is none, the channel made is nil.
 	missing, made := root.order.next()
 	if made == nil {
 		return checkOutcome{compared: true}, nil

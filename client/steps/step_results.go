@@ -21,7 +21,8 @@ import (
 // [WithRetry], and not in a retry of the run.
 var ErrResultNotStored = errors.New("the result of the step could not be stored")
 
-// encodeResult returns the JSON of a result, if each host can decode it.
+// encodeResult returns the JSON of a result. It also decodes that JSON once, and fails if that does not work, because a host
+// that replays the step would fail in the same way.
 func encodeResult[T any](result T) (value json.RawMessage, err error) {
 	defer func() {
 		if p := recover(); p != nil { // in a MarshalJSON or an UnmarshalJSON
@@ -141,7 +142,7 @@ func numberOf(n json.Number) any {
 	if u, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return u
 	}
-	if sameJSON { // encoding/json writes a large float64 without an exponent
+	if sameJSON { // beyond 64 bits, such as 100000000000000000000: encoding/json writes the same digits again
 		return f
 	}
 	return n

@@ -11,8 +11,8 @@ import (
 
 // This file compares JSON values by their meaning, so that the order of fields and the spelling of a value do not matter.
 
-// jsonField is one field of a JSON object: its name as written, without quotes, and its value. Both are slices of the
-// object, which must be valid JSON.
+// jsonField is one field of a JSON object, which must be valid JSON. name has no quotes, and is in the normal form of [units], so
+// "a" and "\u0061" are the same name. value is a slice of the object.
 type jsonField struct {
 	name, value []byte
 	at          int // index of the value in the object

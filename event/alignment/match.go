@@ -7,13 +7,21 @@ import (
 	"slices"
 )
 
-// This file finds each replayed event in the log. Each class of event has its own rule: strict events must come in the same
-// order, deltas must continue the same text, and CUSTOM and RAW events may be missing.
+// A host that takes a run over can replay it: it sends all events again from the start. This file looks for each replayed event
+// in the log. An [item] is a parsed event, replayed or stored. Each class of event has its own rule:
 //
-// "Strict" are events such as START and END, and "live" are CUSTOM and RAW. a.ahead buffers the stored events that the replay
-// has not reproduced yet: the strict ones in order, and for each message or tool call its text. A "bound" marks the position
-// of an event in such a text, and no delta may pass it. a.ready has the replayed events that the log lacks. Once it has one,
-// the log's end was reached, and no more records are read.
+//   - Strict events, such as START and END, must come in the same order as in the log.
+//   - Deltas must continue the same text, but may divide it differently: "He", "llo" matches "Hello".
+//   - Live events, which are CUSTOM and RAW, may be missing on either side.
+//
+// The [Verdict] says whether the log has the event (VerdictHeld), has only the start of its delta (VerdictRest), needs it
+// appended (VerdictAppend), or lacks it at a position where nothing can be inserted (VerdictLacking).
+//
+// a.ahead buffers the stored events that the replay has not reproduced yet: the strict ones in order, and for each message or
+// tool call its text. A "bound" marks the position of an event in such a text. For example, TEXT_MESSAGE_END is a bound in the
+// text of its message, and no delta may pass it.
+//
+// a.ready has the replayed events that the log lacks. Once it has one, the log's end was reached, and no more records are read.
 
 // match finds an item in the log, or adds it to the ready items.
 func (a *Aligner) match(ctx context.Context, it *item) (Verdict, error) {
@@ -42,6 +50,7 @@ func (a *Aligner) append(it *item) (Verdict, error) {
 	}
 	a.ready = append(a.ready, it)
 	a.readyBytes += len(it.event.Raw)
+	// done is the number of bytes of the delta that the log has already.
 	if it.done > 0 {
 		return VerdictRest, nil
 	}
@@ -65,9 +74,9 @@ func (a *Aligner) endsUnreachedStream(it *item) bool {
 
 // matchStrict compares a strict event with the next strict event of the log. At the log's end, the event is appended.
 func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
-	s := &a.ahead
+	ahead := &a.ahead
 	// Read ahead until the buffer has a strict event, or the log ends.
-	for len(s.strict) == 0 {
+	for len(ahead.strict) == 0 {
 		var read *item
 		var err error
 		if len(a.ready) == 0 {
@@ -78,28 +87,31 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 		if read != nil {
 			continue
 		}
-		// The log has no further strict event, so this one is new.
+		// The log has no further strict event, so this one is new. Buffered live events that the replay has left out are
+		// forgotten (passLive).
 		if err := a.checkTextBefore(it, it); err != nil {
 			return 0, err
 		}
 		a.passLive(math.MaxUint64)
 		return a.append(it)
 	}
-	stored := s.strict[0]
+	stored := ahead.strict[0]
 	if d, differs := differ(stored, it, a.runIDs); differs {
 		return 0, diverged(stored, it, d.field, d.hint(stored.typ))
 	}
 	if err := a.checkTextBefore(stored, it); err != nil {
 		return 0, err
 	}
-	// The events match. Remove the stored event's bounds from their texts, with any earlier bounds that are left.
+	// The events match. In each text where the stored event is a bound, remove the segments up to and including that bound.
+	// Only bounds are left before it, because checkTextBefore has found no text there.
 	for _, key := range stored.bounds {
-		for reached := false; !reached && len(s.texts[key]) > 0; s.shift(key) {
-			reached = s.texts[key][0].it == stored
+		for reached := false; !reached && len(ahead.texts[key]) > 0; ahead.shift(key) {
+			reached = ahead.texts[key][0].it == stored
 		}
 	}
-	s.strict = s.strict[1:]
-	s.bytes -= len(stored.event.Raw)
+	ahead.strict = ahead.strict[1:]
+	ahead.bytes -= len(stored.event.Raw)
+	// Forget the stored live events before this event: the replay has left them out.
 	a.passLive(stored.seq)
 	if len(stored.text) == 0 {
 		a.matched++ // otherwise it counts when its text is reproduced
@@ -115,13 +127,13 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 // replay has not sent yet, such as a last delta before TEXT_MESSAGE_END. bound is the stored counterpart of the event, or the
 // replayed event itself if the log has none.
 func (a *Aligner) checkTextBefore(bound, it *item) error {
-	s := &a.ahead
+	ahead := &a.ahead
 	// A barrier, such as RUN_FINISHED, concerns all texts. pieces counts the stored deltas that are not reproduced yet.
-	if bound.barrier && s.pieces > 0 {
-		return diverged(s.firstText(), it, "delta", "")
+	if bound.barrier && ahead.pieces > 0 {
+		return diverged(ahead.firstText(), it, "delta", "")
 	}
 	for _, key := range bound.bounds {
-		for _, seg := range s.texts[key] {
+		for _, seg := range ahead.texts[key] {
 			if seg.text != nil {
 				return diverged(seg.it, it, "delta", "")
 			}
@@ -133,17 +145,19 @@ func (a *Aligner) checkTextBefore(bound, it *item) error {
 	return nil
 }
 
-// checkClosedStreams checks the chunk streams that a replayed event has ended: the log must not have more text in them. In the log,
-// another event may have ended such a stream. If that event was a delta, its bound is removed here.
+// checkClosedStreams checks the chunk streams that a replayed event has ended: the log must not have more text in them.
+//
+// A chunk stream has no END event, so other events end it, and the log can have used another one than the replay. If that was a
+// delta, its bound is removed here, because matchStrict removes only the bounds of strict events.
 func (a *Aligner) checkClosedStreams(it *item) error {
-	s := &a.ahead
+	ahead := &a.ahead
 	for _, key := range it.closes {
-		list := s.texts[key]
+		list := ahead.texts[key]
 		if len(list) > 0 && list[0].text != nil {
 			return diverged(list[0].it, it, "delta", "")
 		}
 		if len(list) > 0 && list[0].it.class == classDelta {
-			s.shift(key)
+			ahead.shift(key)
 		}
 	}
 	return nil
@@ -151,17 +165,17 @@ func (a *Aligner) checkClosedStreams(it *item) error {
 
 // matchDelta compares a delta with the stored text of its id. Text beyond the log's end is appended.
 func (a *Aligner) matchDelta(ctx context.Context, it *item) (Verdict, error) {
-	s := &a.ahead
+	ahead := &a.ahead
 	for it.done < len(it.text) {
-		if list := s.texts[it.key]; len(list) > 0 {
+		if list := ahead.texts[it.key]; len(list) > 0 {
 			if err := a.compareText(it, &list[0]); err != nil {
 				return 0, err
 			}
 			continue
 		}
 		// The buffer has no more of this text, and ends with a barrier, such as RUN_FINISHED. So the replay has too much text.
-		if s.blocked() {
-			return 0, diverged(s.strict[len(s.strict)-1], it, "delta", "")
+		if ahead.blocked() {
+			return 0, diverged(ahead.strict[len(ahead.strict)-1], it, "delta", "")
 		}
 		var read *item
 		var err error
@@ -205,10 +219,10 @@ var emptyText = []byte{}
 // matchEmpty handles an event with an empty delta. Such an event has no content. So it is appended only at the end of
 // the log, to keep an exact replay unchanged.
 func (a *Aligner) matchEmpty(ctx context.Context, it *item) (Verdict, error) {
-	s := &a.ahead
+	ahead := &a.ahead
 	for {
 		// The replay is still inside the log, so the empty delta is dropped.
-		if !s.caughtUp() && len(a.ready) == 0 {
+		if !ahead.caughtUp() && len(a.ready) == 0 {
 			return VerdictHeld, nil
 		}
 		if len(a.ready) > 0 {
@@ -230,9 +244,9 @@ func (a *Aligner) matchEmpty(ctx context.Context, it *item) (Verdict, error) {
 // matchLive looks for a CUSTOM or RAW event between the strict events around it. If the log lacks the event, it can only be
 // appended at the log's end. At an earlier position, it is dropped and counted as lacking.
 func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
-	s := &a.ahead
+	ahead := &a.ahead
 	hash := it.liveHash()
-	if s.takeLive(hash) {
+	if ahead.takeLive(hash) {
 		a.matched++
 		return VerdictHeld, nil
 	}
@@ -240,20 +254,20 @@ func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
 		return a.append(it)
 	}
 	// The event is not in the buffer. Read ahead to the next strict event, but no further than the limits of the search.
-	from, held := s.next, s.bytes
-	for len(s.strict) == 0 && s.next-from < searchRecords && s.bytes-held < searchBytes {
+	from, bytesBefore := ahead.next, ahead.bytes
+	for len(ahead.strict) == 0 && ahead.next-from < searchRecords && ahead.bytes-bytesBefore < searchBytes {
 		read, err := a.readNext(ctx, it)
 		switch {
 		case err != nil:
 			return 0, err
 		// The log ends here, and the replay has reproduced all of it.
-		case read == nil && s.caughtUp():
+		case read == nil && ahead.caughtUp():
 			return a.append(it)
 		// The log ends here, but has text that the replay has not sent yet. So the event belongs before the end.
 		case read == nil:
 			a.lacking++
 			return VerdictLacking, nil
-		case read.class == classLive && s.takeLive(hash):
+		case read.class == classLive && ahead.takeLive(hash):
 			a.matched++
 			return VerdictHeld, nil
 		}

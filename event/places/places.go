@@ -6,6 +6,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file counts the concurrency slots ("places") in use. A run can need two kinds: a slot of its agent, and a slot in its own
+// [event.Limit], which it shares with the runs that have the same key. waits.go counts what concerns the second kind.
+//
+// A run can call a child run, whose thread is then "below" the caller's thread. A caller that waits for a child keeps its host,
+// but lends its agent's slot to one descendant of the same agent. So a caller and one such child use one slot together, and
+// a caller and three such children use three.
+
 // Run has the facts about a claimable run that the count of slots needs.
 type Run struct {
 	Agent  event.AgentName
@@ -22,14 +29,17 @@ type Run struct {
 	Limit event.Limit
 }
 
-// RunOf describes a run with that thread, dispatch and lease.
+// RunOf describes a run with that thread, dispatch and lease. The dispatch is what the cluster stores to decide which host gets
+// the run, and can be nil.
 func RunOf(thread event.ThreadID, d *event.Dispatch, lease event.LeaseState) Run {
 	if d == nil {
 		return Run{Thread: thread}
 	}
+	// A deferred child (DeferOn) starts only after its caller has ended, so no caller waits for it.
 	r := Run{Agent: d.Agent, Thread: thread, Child: d.Caller != "" && d.DeferOn == 0}
 	if d.Limited() {
 		r.Limit = d.Limit
+		// PlacedWith says whether the run has a slot in its limit. A lapsed lease is one that has expired.
 		r.KeepsLimit = lease == event.LeaseStateLapsed && d.PlacedWith(lease)
 		r.NeedsLimit = !d.PlacedWith(lease)
 		r.Stalled = d.PlaceWith(lease) == event.PlaceWanted
@@ -54,8 +64,8 @@ type State uint8
 // The states.
 const (
 	Absent State = iota // it has ended, or waits for something else than a slot and a host
-	Ready
-	OnHost
+	Ready               // it waits for a slot or a host
+	OnHost              // a host has it
 )
 
 // Count has the slots of all agents. The zero value is empty. Only [Count.Move] changes its numbers.
@@ -79,9 +89,11 @@ type agent struct {
 // family counts the runs of one agent in a thread, and in the threads that descend from it.
 type family struct{ onHosts, onHostsBelow, readyBelow int }
 
-// without returns the runs on hosts, less the one that waits if there are such descendants.
+// without returns the thread's runs on hosts. If descendants is not 0, one of these runs is taken to wait for them, and does not
+// count.
 func (f family) without(descendants int) int { return f.onHosts - min(1, f.onHosts, descendants) }
 
+// used is what the thread adds to its agent's slots in use. working is what it adds to [Count.Working].
 func (f family) used() int    { return f.without(f.onHostsBelow) }
 func (f family) working() int { return f.without(f.onHostsBelow + f.readyBelow) }
 
@@ -90,6 +102,7 @@ func (c *Count) Move(r Run, from, to State) {
 	change := func(s State) int { return count(to == s) - count(from == s) }
 	onHosts, ready := change(OnHost), change(Ready)
 	c.waits.move(r, onHosts, ready)
+	// The counts of an agent depend only on runs on hosts, and on ready children.
 	if onHosts == 0 && (ready == 0 || !r.Child) {
 		return
 	}

@@ -10,6 +10,9 @@ import (
 // A run can "call" a child run. Each call has its own thread, whose id is that of the caller's thread with a suffix. So the calls
 // form a tree of threads. This file tracks that tree, and the deferred children, which start only after their caller has ended.
 // An "asker" is a child that has ended with an interrupt that is still pending.
+//
+// In the dispatch of a deferred child, Await.Caller is set while it waits for its caller's end, and DeferOn has the statuses that
+// start it. Such children clean up after their callers, so they are also called "cleanups".
 
 // LiveCalls is the tree of the calls in which something can still happen. A call is live if its child is open or has a pending
 // interrupt, or if a call below it is live. With this tree, a cancel finds its descendants without reading ended children.
@@ -100,7 +103,6 @@ func (o *OpenRuns) DeferredOn(caller event.RunID) (statuses event.StatusSet) {
 // CleansUpAfterFailure reports whether a deferred child becomes ready if an open run fails together with its open descendants.
 func (o *OpenRuns) CleansUpAfterFailure(caller event.RunID) bool {
 	return slices.ContainsFunc(o.Called(caller), func(e *OpenRun) bool {
-		// Await.Caller is set for a deferred child that still waits for its caller's end. DeferOn has the statuses that start it.
 		if e.dispatch.Await.Caller {
 			return e.dispatch.DeferOn.Has(event.StatusFailed)
 		}

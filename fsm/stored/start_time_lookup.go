@@ -13,15 +13,15 @@ import (
 // maxDeletedProbed is how many deleted runs in a row [StartedFrom] looks through in one step.
 const maxDeletedProbed = 100
 
-// StartedFrom returns a run that started at t or later. So did all runs with a higher id, because log time never goes
-// back. Usually it is one of the first such runs. The result is zero if the search finds none. index is the applied
-// index of txn. The cost is that of a binary search.
+// StartedFrom returns the stream id of a run that started at t or later. All runs with a higher id did so, too, because log time
+// never goes back. It is usually one of the first such runs, but many deleted runs can make the search miss earlier ones. The
+// result is zero if the search finds none. index is the applied index of txn. The cost is that of a binary search.
 func StartedFrom(txn *badger.Txn, t event.Time, index uint64) (first StreamID, err error) {
 	_, first, err = startedAround(txn, t, index)
 	return first, err
 }
 
-// StartedBefore is [StartedFrom] for a run that started before t. So did all runs with a lower id.
+// StartedBefore is [StartedFrom] for a run that started before t. All runs with a lower id did so, too.
 func StartedBefore(txn *badger.Txn, t event.Time, index uint64) (last StreamID, err error) {
 	last, _, err = startedAround(txn, t, index)
 	return last, err
@@ -48,7 +48,7 @@ func startedAround(txn *badger.Txn, t event.Time, index uint64) (last, first Str
 		switch {
 		case r != nil && r.StartedAt >= t:
 			first, high = r.SID, middle
-		// r is too early, so continue after the entry that has created it.
+		// r is too early, so continue after the entry that has created it. The first 8 bytes of r.SID are that entry's index.
 		case r != nil:
 			last, low = r.SID, binary.BigEndian.Uint64(r.SID[:])+1
 		case it.Valid():

@@ -28,21 +28,22 @@ func newAudit(log *slog.Logger) audit {
 }
 
 // Audited makes the audit log record a request also if it succeeds. Handlers call it for changes such as a deletion or a
-// new key. The parameter on is the id of the changed object, or "". Without access control, Audited does nothing.
-func Audited(c *gin.Context, on string) {
+// new key. target is the id of the changed object, or "". Without access control, Audited does nothing.
+func Audited(c *gin.Context, target string) {
 	if s, _ := c.Request.Context().Value(sessionKey{}).(*session); s != nil {
-		s.audited, s.target = true, on
+		s.audited, s.target = true, target
 	}
 }
 
 // setAuditTarget records the id that a request is about, for the audit line in case the request is rejected.
-func setAuditTarget(c *gin.Context, on string) {
+func setAuditTarget(c *gin.Context, target string) {
 	if s, _ := c.Request.Context().Value(sessionKey{}).(*session); s != nil {
-		s.target = on
+		s.target = target
 	}
 }
 
-// record writes the line of a finished request, if the request was rejected or is marked by [Audited].
+// record writes the line of a finished request, if the request was rejected or is marked by [Audited]. A session is the
+// context of one request, with its caller.
 func (a *audit) record(s *session, c *gin.Context, err error) {
 	status, code := c.Writer.Status(), ""
 	if err != nil {

@@ -32,6 +32,7 @@ func Blame(refusal *event.TooLarge, input []byte) error {
 	size := 0
 	for _, message := range gjson.GetBytes(input, "messages").Array() {
 		for _, part := range message.Get("content").Array() {
+			// The formats of content parts keep a file's bytes in different fields.
 			if n := max(len(part.Get("source.value").Str), len(part.Get("data").Str), len(part.Get("url").Str)); n > size {
 				largest, size = part, n
 			}
@@ -46,7 +47,8 @@ func Blame(refusal *event.TooLarge, input []byte) error {
 	return &tooLarge{refusal, fmt.Sprintf("the attachment %.200q has %.1f MB", name, float64(size)*3/4/1e6)}
 }
 
-// Unread returns the refusal of a run whose request has so many bytes that the node does not read it.
+// Unread returns the refusal of a request that would create a run, but whose body is so large that the node does not even read
+// it. bytes is the size of that body.
 func Unread(bytes, limit int64) error {
 	return &tooLarge{&event.TooLarge{What: "bytes in the body", Limit: int(limit)}, fmt.Sprintf("the request has %.1f MB", float64(bytes)/1e6)}
 }

@@ -34,6 +34,7 @@ func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, erro
 		cmd = l.State.forMembers(cmd)
 	}
 	sent := request.WithCondition(ctx, cmd)
+	// Older members do not know conditions. forLevel then checks the condition on this node, and returns the plain command.
 	if c, ok := sent.(*event.Conditional); ok && l.State != nil {
 		if sent, err = l.forLevel(ctx, c); err != nil {
 			return event.Result{}, err
@@ -73,7 +74,8 @@ func (l Log) Submit(ctx context.Context, cmd event.Command) (event.Result, error
 	return res, err
 }
 
-// Write is like Submit, for an HTTP request. It also adds the token to the response.
+// Write is like Submit, for an HTTP request. It also adds the consistency token to the response, with which the client can read
+// this write on any node.
 func (l Log) Write(c *gin.Context, cmd event.Command) (event.Result, error) {
 	res, err := l.Propose(c.Request.Context(), cmd)
 	if err != nil {

@@ -60,7 +60,7 @@ func raise(v *atomic.Uint64, index uint64) {
 func runOf(cmd event.Command) event.RunID {
 	switch c := cmd.(type) {
 	case *event.Append:
-		// These events take the messages of queued runs, which ends those runs.
+		// A run can take over the messages of runs that are queued behind it in its thread. Such an append also ends those runs.
 		if event.AnyTakes(c.Events) {
 			return ""
 		}

@@ -19,6 +19,8 @@ const (
 // readSubscription reads the settings of a subscription from the body of its PUT. A subscription watches either streams
 // (pattern, streams) or runs that wait for a host (ready). Its type says how it wakes its consumer: "webhook" posts to a
 // URL, and "pull-wake" writes to the stream wake_stream, which workers read.
+//
+// Names of streams lose their slashes at the start and end (relative). badControl makes the error for an invalid request.
 func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.SubscriptionConfig, err error) {
 	o, err := request.ReadObject(c)
 	if err != nil {
@@ -68,7 +70,7 @@ func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.Subscrip
 	return cfg, nil
 }
 
-// watchesOnlyChanges reports whether a subscription names the stream of changes and nothing else.
+// watchesOnlyChanges reports whether a subscription names nothing but "_runs", the stream that lists the changes of runs.
 func watchesOnlyChanges(cfg *event.SubscriptionConfig) bool {
 	other := func(name event.StreamName) bool { return name != "" && name != changesName }
 	return cfg.Ready == nil && !other(event.StreamName(cfg.Pattern)) && !slices.ContainsFunc(cfg.Streams, other)

@@ -17,9 +17,11 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
-// tail sends a stream to one reader as server-sent events in the protocol's form. After each "data" event
+// tail sends a stream to one reader as server-sent events, in the form of the protocol Durable Streams. After each "data" event
 // comes one "control" event with the reader's position. Like a [flow.Feed] the tail is only woken and then
 // reads by itself, and it holds at most one part of the stream in memory.
+//
+// from is that position. A [cursor] is no position: it only keeps caches from giving a reader the same response again.
 //
 // It ends after the stream is closed, between two events when its time window is over, when the gateway
 // drains, when the stream is deleted, and when the reader is gone or too slow. The reader can continue from
@@ -53,6 +55,7 @@ func (r *reads) tail(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 		return err
 	}
 	t.Live.Ended(ctx, err, "tail", "stream", v.Generation, "offset", t.from)
+	// The archive cannot give the events. This panic makes net/http cut the connection, so the response does not look complete.
 	if response.IsArchive(err) {
 		panic(http.ErrAbortHandler)
 	}
@@ -105,6 +108,7 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 		return page, err
 	}
 	defer free()
+	// A generation identifies one of the streams that have had the same name.
 	if page.Generation != t.state.Generation {
 		return page, event.ErrStreamNotFound // another stream has the name now
 	}
@@ -139,6 +143,7 @@ func (t *tail) send(messages []event.Record, page *event.StreamPage) error {
 	// A single large JSON message is not copied. It is sent in parts from a shared copy, between "[" and "]".
 	if len(messages) == 1 && len(messages[0].Raw) > flow.ChunkBytes && t.state.ContentType == event.JSONContentType {
 		m := messages[0]
+		// All readers of this message use the same key: its offset and the stream's generation.
 		raw, free := t.Live.Share(m.Offset.String()+" stream "+string(page.Generation), m.Raw)
 		defer free()
 		head := append(sse.BeginText(sse.AppendName(nil, "data")), '[')

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/host/front"
 )
 
+// runlog host has two processes. The parent holds the port, and passes each connection on to its child, the worker, through a
+// Unix socket that the worker inherits (the "handoff"). The worker runs the agent. This file is the worker's main function.
+
 // inheritedFile is the number of the first file that a process inherits in addition to the standard ones.
 const inheritedFile = 3
 
@@ -29,33 +32,36 @@ func Work(ctx context.Context, cfg host.Config) error {
 	if err != nil {
 		return fmt.Errorf("a worker is started by runlog host: %w", err)
 	}
+	// Commands of the agent can outlive it. Become their parent, in order to reap and kill them.
 	adoptOrphans()
 	// The reaping of orphaned processes must continue after ctx has ended, while the running turns finish.
-	working, done := context.WithCancel(context.WithoutCancel(ctx))
-	defer done()
+	working, stopReaping := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopReaping()
+	// The host calls Sweep each time the agent's process has ended, and Start to start that process.
 	cfg.Sweep, cfg.Start = endChildren, collectOrphans(working)
 	h, err := host.New(cfg)
 	if err != nil {
 		return err
 	}
 	server := &http.Server{Handler: h.Handler(), ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelWarn)}
-	lost := make(chan error, 1)
-	go func() { lost <- server.Serve(listener) }()
+	// Serve returns when the socket to the parent is closed.
+	parentGone := make(chan error, 1)
+	go func() { parentGone <- server.Serve(listener) }()
 	select {
 	case <-ctx.Done():
-		drain, done := context.WithTimeout(context.Background(), drainWithin)
-		defer done()
+		drain, endDrain := context.WithTimeout(context.Background(), drainWithin)
+		defer endDrain()
 		go func() {
 			select {
-			case <-lost: // the parent ended without waiting, for example after a second Ctrl-C
-				done()
+			case <-parentGone: // the parent ended without waiting, for example after a second Ctrl-C
+				endDrain()
 			case <-drain.Done():
 			}
 		}()
 		h.Drain(drain)
 		time.Sleep(responseGracePeriod)
 		err = nil
-	case err = <-lost:
+	case err = <-parentGone:
 		err = fmt.Errorf("the parent process ended: %w", err)
 	}
 	h.Close()

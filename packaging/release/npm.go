@@ -18,7 +18,8 @@ func (p platform) npmCPU() string { return strings.Replace(p.Arch, "amd64", "x64
 
 func (p platform) npmName() string { return "@runlog/cli-" + p.OS + "-" + p.npmCPU() }
 
-// npmBinary writes the npm package with the binary of one platform. It has the command, too, so it is enough by itself.
+// npmBinary writes the npm package with the binary of one platform. It declares the command runlog, too, so a user can install
+// it without @runlog/cli.
 func (r *release) npmBinary(p platform, binary, license, notices []byte) error {
 	return r.npm(p.npmName(), map[string]any{
 		"os": []string{p.OS}, "cpu": []string{p.npmCPU()}, "bin": map[string]string{"runlog": "bin/runlog"},

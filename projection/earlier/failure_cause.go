@@ -16,7 +16,8 @@ import (
 type exception struct {
 	text string
 	by   []string // the names of the steps whose errors it wraps. Older hosts do not store them
-	// deliberate says that the agent has thrown the exception on purpose: it is neither one of [codeFaults] nor an error of runlog.
+	// deliberate says that the agent has thrown the exception on purpose: it is not one of [codeFaults]. The reader of the
+	// run's events clears it later if RUN_ERROR shows an error of runlog, such as steps_diverged.
 	deliberate bool
 }
 
@@ -36,7 +37,7 @@ func parseException(content []byte) (e exception, ok bool) {
 	return exception{text: textOf(failure, "message"), by: causeNamesOf(content), deliberate: !slices.Contains(codeFaults, textOf(failure, "name"))}, true
 }
 
-// maxCauses limits the work for one record. The packages name no more steps.
+// maxCauses limits the work for one record. runlog's client libraries never name more steps than this.
 const maxCauses = 100
 
 // causeNamesOf returns the steps that the field "by" of a record names.
@@ -68,7 +69,9 @@ func (s *scope) causes(e exception) (causes []*stepCall) {
 // failure counts that the agent has seen. The result has at most one step.
 func (s *scope) hiddenCause(e exception, anyFailure bool) []*stepCall {
 	return s.lastFailed(func(c *stepCall) bool {
+		// The agent has not seen the failure of a step that it has cancelled, or that it has given up after a lost race.
 		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.isGivenUp()
+		// A "package step" is one that a client library makes for its own bookkeeping.
 		return wasSeen && (anyFailure || e.deliberate && !isToolStep(c.name) && !isPackageStep(c.name))
 	})
 }
@@ -97,30 +100,33 @@ func (c *stepCall) thrown() exception {
 type scopeFailure struct {
 	// causes has the innermost steps whose failures have ended it, or that a timeout has cut off.
 	causes []string
-	// laterStep is a step that began between such a failure and the throw, or "".
+	// laterStep is a step that began between such a failure and the throw, or "". It may have undone earlier work, as a refund
+	// after a failed delivery does. So a retry then needs force.
 	laterStep string
 }
 
-// describeFailure adds to e what the causes say about a scope, and about the scopes inside them.
-func (s *scope) describeFailure(e *scopeFailure, causes []*stepCall) {
+// describeFailure fills in a scopeFailure from the causes of a scope. It follows each cause down to the innermost failed step.
+func (s *scope) describeFailure(into *scopeFailure, causes []*stepCall) {
 	for _, c := range causes {
 		if inner := c.inner.causes(c.thrown()); len(inner) > 0 {
-			c.inner.describeFailure(e, inner)
+			c.inner.describeFailure(into, inner)
 		} else {
-			e.causes = append(e.causes, c.name)
+			into.causes = append(into.causes, c.name)
 		}
 	}
 	for _, c := range s.calls {
-		if e.laterStep != "" || len(causes) == 0 {
+		if into.laterStep != "" || len(causes) == 0 {
 			return
 		}
+		// Look for a step that the function has called after the first cause had ended, and before it threw. A step that a retry
+		// need not call (!isRequired) does not count. Nor does a cause, or the bookkeeping of a client library.
 		if c.isRequired && !c.afterThrow && c.called.after(causes[0].ended) && !slices.Contains(causes, c) && !isPackageStep(c.name) {
-			e.laterStep = c.name
+			into.laterStep = c.name
 		}
 	}
 }
 
-// openSteps returns the innermost steps of a scope that have no end.
+// openSteps returns the innermost steps of a scope that have no end. It leaves out sleeps, and steps that a retry need not call.
 func (s *scope) openSteps() (names []string) {
 	for _, c := range s.calls {
 		if inner := c.inner.openSteps(); c.isOpen() && len(inner) > 0 {

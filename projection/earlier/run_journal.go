@@ -10,17 +10,18 @@ import (
 // If a run resumes an interrupt and fails, the next run that resumes it continues its steps. This file reads the step records of one
 // such earlier run, and marks the failures that the later run tries again.
 //
-// An outcome is the record with which a step ends. A scope is the function that has called a step. A "tool" is a step that executes a
-// model's tool call.
+// An outcome is the record with which a step ends. A cancel is the record that says that the program has cancelled a step. A
+// scope is the function that has called a step. A "tool" is a step that executes a model's tool call. A record is "undone" if
+// the later run leaves it out, so that its step runs again.
 
 // journal has the step records of one run.
 type journal struct {
 	run     *Run
 	records []*record
-	noTools map[string]bool // steps whose names only look like those of tools
+	noTools map[string]bool // steps whose names only look like those of tools; tool_calls.go finds them
 }
 
-// readJournal reads the records of a run. Like the packages, it ignores records of unknown forms.
+// readJournal reads the records of a run. Like runlog's client libraries, it ignores records of unknown forms.
 func readJournal(log Log, run *Run) (*journal, error) {
 	reader := journalReader{madeCalls: map[string]bool{}, results: map[string]event.Offset{}, lastRetry: map[string]event.Offset{}}
 	err := log.Read(run, 0, func(e event.Record) bool {
@@ -71,7 +72,7 @@ func (jr *journalReader) addEvent(e event.Record) {
 }
 
 // isForgotten reports whether r is a failure or a cancel, and a step around it has begun another attempt since. The failure of a
-// tool stays, and so does a final one.
+// tool stays. So does a final failure: the function has had its effect, and only its result could not be stored.
 func (r *record) isForgotten(lastRetry map[string]event.Offset) bool {
 	canBeForgotten := r.kind == cancel || r.kind == failure && !isToolStep(r.name) && !r.isFinal
 	if !canBeForgotten {
@@ -85,9 +86,12 @@ func (r *record) isForgotten(lastRetry map[string]event.Offset) bool {
 	return false
 }
 
-// markUndone marks the records that a later run leaves out, so that their steps run again. These are the failures on which the program
-// has not acted: no step of their scope began later, and no step around them has an outcome that stays. It also marks the cancels that
-// such a failure or a cancelled tool has caused, because a step whose cancel is replayed never returns.
+// markUndone marks the records that a later run leaves out, so that their steps run again. These are the failures on which the
+// program has not acted: no step of their scope began later, and no step around them has an outcome that stays. For example, if
+// "charge" fails and the run ends, "charge" runs again. If the agent has gone on with "send-invoice", the failure stays.
+//
+// It also marks the cancels that such a failure or a cancelled tool has caused, because a step whose cancel is replayed never
+// returns.
 func (j *journal) markUndone() {
 	unhandled, cancelledTools := j.undoUnhandledFailures()
 	failedScopes := map[string]bool{}
@@ -96,6 +100,7 @@ func (j *journal) markUndone() {
 		case r.undone:
 			failedScopes[scopeOf(r.name)] = true
 		case r.kind == cancel && unhandled[r]:
+			// A step beside it or beside an outer step has failed, or a tool around it was cancelled.
 			r.undone = failedScopes[scopeOf(r.name)] || within(r.name, failedScopes) || within(r.name, cancelledTools)
 		}
 	}

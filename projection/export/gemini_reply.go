@@ -75,11 +75,14 @@ func completeGemini(groups []messageGroup) {
 	}
 }
 
-// addReply adds a restored group, with the results of its calls.
+// addReply adds a restored reply, and then the results of its tool calls. g.original has the parts as Gemini has sent them.
+// g.exchanges has the same calls in the same order, as the transcript has them, each with its result.
 func (c *geminiContents) addReply(g messageGroup) {
 	remaining := g.exchanges
 	for _, p := range g.original.pieces {
 		if call := field(p, "functionCall"); call != nil {
+			// The call gets the arguments of its exchange, which are always an object that a provider accepts. But a call that
+			// Gemini has sent without args does not get an empty object.
 			if args := remaining[0].input; string(args) != "{}" || field(call, "args") != nil {
 				p = withField(p, "functionCall", withField(call, "args", args))
 			}
@@ -87,6 +90,7 @@ func (c *geminiContents) addReply(g messageGroup) {
 		}
 		c.add("assistant", p)
 	}
+	// The entries are one result for each call, and then possibly a user message with the attachments of these results.
 	for i, e := range g.results(g.exchanges) {
 		if e.resultOf != nil {
 			c.add(e.role, functionResponse(onlyFields(g.original.calls[i], "id", "name"), toolValue(e.text)))

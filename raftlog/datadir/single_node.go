@@ -7,8 +7,10 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// An empty file marks a node that has always been the only member of its cluster. The nodes of its bootstrap list have never
-// had its data. The check for a split brain and the repair both need to know this.
+// An empty file marks a node that has always been the only member of its cluster. Such a node can still have a --bootstrap list
+// with other nodes: the operator has first started it alone, and has extended the list later. That adds no members, so the
+// listed nodes have never had this node's data. A repair must therefore not copy their state, and the node must check that they
+// have not formed a second cluster (a split brain).
 
 func alonePath(dir string) string { return filepath.Join(dir, "raft", "alone") }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file is the healthy node's side of a repair: it serves a snapshot in pieces.
+// This file is the healthy node's side of a repair: it serves a snapshot of its state in pieces. A "copy" is such a snapshot
+// while one other node reads it.
 
 // copyChunk is how much of a state one response contains.
 const copyChunk = 1 << 20
@@ -57,7 +58,7 @@ func (l *Lender) Open(to string, open func() (*raft.SnapshotMeta, io.ReadCloser,
 	}, nil
 }
 
-// Read returns the next piece of an open copy.
+// Read returns the next piece of an open copy. An empty piece marks the end, and closes the copy.
 func (l *Lender) Read(id uint64, offset int64) (Piece, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,14 +11,18 @@ import (
 	"github.com/runlog/runlog/secure"
 )
 
-// operator is the content of operator.json. Clients read the first three fields, this package reads all.
+// operator is the content of operator.json, the file that `runlog secure` writes for the people who operate a cluster. Clients
+// read the first three fields, this package reads all.
+//
+// The root key is the operator's access key. The nodes have only its public half, in their file root.pub. To replace the key,
+// the operator runs `runlog secure --new-root` three times, and each call does one step: see [operator.replaceKey].
 type operator struct {
 	Servers []string `json:"servers"` // URLs of the nodes
 	CA      string   `json:"ca"`      // the CAs in PEM form
 	Key     string   `json:"key"`     // the root key
-	// NextKey is the root key that the second run with --new-root will put into Key.
+	// NextKey is the new root key between steps 1 and 2. Step 2 moves it into Key.
 	NextKey string `json:"nextKey,omitempty"`
-	// OldKey is the public half of the root key that the third run removes.
+	// OldKey is the public half of the replaced root key between steps 2 and 3. Step 3 removes it.
 	OldKey string `json:"oldKey,omitempty"`
 	Nodes  []Node `json:"nodes"`
 }
@@ -40,6 +44,7 @@ func decodeOperator(file []byte) (*operator, error) {
 // replaceKey does the next one of the three steps in which a new root key replaces the old one, and returns its number. Step 1
 // creates the new key, so that the nodes learn it. Step 2 gives it to the clients. Step 3 makes the nodes forget the old key.
 func (o *operator) replaceKey() int {
+	// Each case names the last step that was done, and does the following one.
 	switch o.step() {
 	case 1:
 		o.OldKey, _ = publicLine(o.Key)

@@ -23,9 +23,15 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// Tracer makes the spans of one node: for HTTP requests, for their writes, and for the reads of the written events. It can also
-// export each ended run as a trace. Nodes share two things for this: their traced writes, and the checkpoint of the leader's export.
-// Its methods can be called from any goroutine.
+// Tracer makes the spans of one node: for HTTP requests, for their writes, and for the reads of the written events (deliveries).
+// It can also export each ended run as a trace. Its methods can be called from any goroutine.
+//
+// Nodes share two things with each other:
+//
+//   - Each traced write, which is a write whose request belongs to a trace. A reader of its events can be on another node,
+//     and that node then adds the read to the same trace.
+//   - The checkpoint of the export, which is an offset in the stream of changes. The leader exports, and the next leader
+//     continues from there.
 type Tracer struct {
 	provider *trace.TracerProvider
 	spans    api.Tracer
@@ -51,9 +57,9 @@ var header = propagation.TraceContext{}
 // Start returns a tracer that sends to an OpenTelemetry collector with OTLP over HTTP, for example at
 // http://127.0.0.1:4318.
 func Start(ctx context.Context, collectorURL, nodeID, version string, logger *slog.Logger) (*Tracer, error) {
-	open, giveUp := context.WithCancel(context.Background())
+	untilGiveUp, giveUp := context.WithCancel(context.Background())
 	var exporter *otlptrace.Exporter
-	client, err := newCollector(open, collectorURL, logger)
+	client, err := newCollector(untilGiveUp, collectorURL, logger)
 	if err == nil {
 		exporter, err = otlptrace.New(ctx, client)
 	}
@@ -105,7 +111,8 @@ func (t *Tracer) Learn(w raftlog.Traced) {
 	}
 }
 
-// share tells the other nodes, unless they are slow. Then a trace lacks their reads, or a new leader exports more runs again.
+// share queues a message for the other nodes, and drops it if the queue is full. If a traced write is dropped, its trace lacks
+// the reads on other nodes. If a checkpoint is dropped, a new leader may export some runs a second time.
 func (t *Tracer) share(w raftlog.Traced) {
 	select {
 	case t.shares <- w:
@@ -115,7 +122,7 @@ func (t *Tracer) share(w raftlog.Traced) {
 
 func (t *Tracer) shareExported(next event.Offset) { t.share(raftlog.Traced{Exported: uint64(next)}) }
 
-// ExportRuns exports the runs that end, until Close. file keeps how far that has come. Call it at most once, before [Tracer.Wrap].
+// ExportRuns exports the runs that end, until Close. file stores the checkpoint. Call it at most once, before [Tracer.Wrap].
 func (t *Tracer) ExportRuns(runs Runs, file string) error {
 	e, err := t.newExporter(runs)
 	if err != nil {
@@ -124,6 +131,7 @@ func (t *Tracer) ExportRuns(runs Runs, file string) error {
 	t.checkpoint.load(file)
 	ctx, cancel := context.WithCancel(context.Background())
 	t.endExport = cancel
+	// Read no changes, only the tail of their stream. An export without a checkpoint begins there, and so skips older runs.
 	page, err := runs.State.Changes(ctx, 0, 0)
 	if err != nil {
 		return err
@@ -158,6 +166,7 @@ func (t *Tracer) Handler(next http.Handler) http.Handler {
 		ctx := header.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
 		hasParent := api.SpanContextFromContext(ctx).IsValid()
 		if hasParent {
+			// Keep the caller's traceparent, which this node's own span replaces in ctx.
 			ctx = withSender(ctx)
 		}
 		ctx, span := t.spans.Start(ctx, r.Method, api.WithSpanKind(api.SpanKindServer))

@@ -142,8 +142,9 @@ func storedInterrupts(s *state.State, thread event.ThreadID, onlyPending bool, w
 	return list, err
 }
 
-// pendingScan returns a [stored.ScanAllInterrupts] for the pending interrupts of the latest view. The caller must hold the
-// state's lock, and must call the result afterwards.
+// pendingScan returns a function like [stored.ScanAllInterrupts] that yields only pending interrupts, from the cache if that is
+// filled. The caller must hold the state's lock, so that the cache matches its view of Badger. It must then call the function,
+// because it may have got the duty to fill the cache.
 func pendingScan(cache *state.PendingInterrupts) func(*badger.Txn, func(stored.InterruptKey, *stored.Interrupt)) error {
 	// pending is nil if the cache is not filled. Then Badger is scanned, and fill says whether this caller must fill the cache.
 	pending, fill := cache.All()
@@ -166,9 +167,12 @@ func pendingScan(cache *state.PendingInterrupts) func(*badger.Txn, func(stored.I
 	}
 }
 
-// listedInterrupt returns nil if the interrupted run was deleted a moment ago.
+// listedInterrupt returns an interrupt as a list shows it, with the content and the decision that only the runs' events have.
+// It returns nil if the interrupted run was deleted a moment ago.
 func listedInterrupt(ctx context.Context, s *state.State, interrupted *stored.Run, i *stored.Interrupt) (*event.ListedInterrupt, error) {
 	v := &event.ListedInterrupt{ThreadID: interrupted.Thread, Agent: interrupted.Agent(), AskedAt: interrupted.EndedAt}
+	// viewInterrupt reads the events that this node has at once, and queues those that are only in the archive. finish downloads
+	// these into v. It must not hold a view of Badger, so the snapshot is closed first.
 	var events wantedEvents
 	defer events.release()
 	t, err := NewThreadSnapshot(s, interrupted.Thread)
@@ -186,8 +190,8 @@ func listedInterrupt(ctx context.Context, s *state.State, interrupted *stored.Ru
 	return v, nil
 }
 
-// viewInterrupts adds the interrupts that the runs of the chain raised, in the order in which they were raised. If
-// chain is nil, it adds all.
+// viewInterrupts adds interrupts to the view of a thread, in the order in which they were raised. chain has the stream ids of
+// the runs whose interrupts are wanted. If it is nil, all are added.
 func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *event.ThreadView) error {
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
@@ -210,16 +214,19 @@ func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fing
 	return nil
 }
 
-// isResumed reports whether one of the open runs has resolved an interrupt. An open retry counts, too, if the interrupt Stays.
-// That means that the run with the decision did not succeed, but the decision is still in force. So the retry can repeat it.
+// isResumed reports whether one of the open runs has resolved an interrupt.
+//
+// If the run with the decision fails, the interrupt normally opens again. With i.Stays it remains resolved, because its tool may
+// have run. An open retry can then repeat that decision, so it counts, too.
 func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
 	return i.Status == event.InterruptResolved &&
 		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
 }
 
-// namedAt returns [event.ThreadView.NamedAt]. The tool call of an interrupt is usually found in the thread's current transcript.
-// If runs have overlapped, it may not be there. For each such interrupt, the result names a run up to which the transcript does
-// have the call. list must be in the order of the interrupted runs.
+// namedAt returns [event.ThreadView.NamedAt], which says in which transcript to look up the tool call of an interrupt. That is
+// usually the thread's current transcript, and the interrupt then gets no entry. But if runs of the thread have overlapped, the
+// call may not be there. The entry, under the interrupt's id, then names a run up to which the transcript does have the call.
+// list must be in the order of the interrupted runs.
 func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.RunID {
 	at := make(map[string]event.RunID)
 	for _, i := range list {

@@ -113,15 +113,17 @@ func (p *PackWriter) write(data []byte) {
 
 // writeRun writes the blocks of a run and fills in packed. It reads each event only once. It returns the run's end, or 0 for a deleted run.
 func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (ended event.Time, err error) {
-	s, archived, err := p.open(stored.StreamID(packed.SID))
+	src, archived, err := p.open(stored.StreamID(packed.SID))
 	if err != nil {
 		return 0, err
 	}
-	defer s.Close()
-	whole := projection.NewWholeRun(uint64(s.Run.Ordinal)+1, p.maxFoldBytes)
+	defer src.Close()
+	// whole computes the run's summary and projections. It needs the run's number in its thread, counted from 1.
+	whole := projection.NewWholeRun(uint64(src.Run.Ordinal)+1, p.maxFoldBytes)
 	var terminal []byte
-	err = p.writeBlocks(ctx, s, packed, s.Unwrapping(func(r event.Record) bool {
-		if whole.Apply(r); r.Offset == s.Run.Terminal {
+	// The blocks get the records as they are stored. The projections need the events without a wrapper of Durable Streams.
+	err = p.writeBlocks(ctx, src, packed, src.Unwrapping(func(r event.Record) bool {
+		if whole.Apply(r); r.Offset == src.Run.Terminal {
 			terminal = r.Raw
 		}
 		return true
@@ -129,9 +131,9 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 	if err != nil {
 		return 0, err
 	}
-	// The pointer gets the run's summary, so that lists never read from the archive. A run that moves from another pack keeps
-	// the summary that it has.
-	if packed.Chain = s.Chain; archived != nil {
+	// The pointer gets the rolling hash of the run's records (Chain). It also gets the run's summary, so that lists never read
+	// from the archive. A run that moves from another pack keeps the summary that it has.
+	if packed.Chain = src.Chain; archived != nil {
 		packed.Summary = archived.Summary
 	} else {
 		tally := whole.Tally()
@@ -141,43 +143,45 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 		packed.Summary = tally.Encode()
 	}
 	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.
-	if s.Run.ID == "" {
+	if src.Run.ID == "" {
 		return 0, nil
 	}
 	if p.catalog != nil {
-		if err := AddToIndex(p.catalog, s.Run, whole); err != nil {
+		if err := AddToIndex(p.catalog, src.Run, whole); err != nil {
 			return 0, err
 		}
 	}
 	if p.folded != nil {
-		run := &FoldedRun{ArchiveRun: archiveRun(s.Run), Run: *s.Run.View()}
+		run := &FoldedRun{ArchiveRun: archiveRun(src.Run), Run: *src.Run.View()}
 		run.Transcript, run.Tools = whole.Folds()
+		// The error, outcome, usage and result come from the terminal event. If it has no usage, the run's other events give it.
 		if fillTerminal(&run.Run, terminal); run.Run.Usage == nil {
 			run.Run.Usage = whole.Spending().JSON()
 		}
 		err = p.folded(run)
 	}
-	return s.Run.EndedAt, err
+	return src.Run.EndedAt, err
 }
 
 // writeBlocks writes the blocks of a run and adds them to packed. It calls each with all records.
-func (p *PackWriter) writeBlocks(ctx context.Context, s *state.RunRead, packed *event.PackedRun, each func(event.Record) bool) (err error) {
+func (p *PackWriter) writeBlocks(ctx context.Context, src *state.RunRead, packed *event.PackedRun, each func(event.Record) bool) (err error) {
 	put := func(records uint64, data []byte) error {
 		p.write(data)
 		packed.Blocks = append(packed.Blocks, event.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
 		return errors.Join(p.err, ctx.Err())
 	}
 	// This node has the run's events, so the blocks are made from them.
-	if s.Pointer == nil {
-		return s.Store.WriteBlocks(s.Txn, s.SID, s.Tail, s.Chain, each, put)
+	if src.Pointer == nil {
+		return src.Store.WriteBlocks(src.Txn, src.SID, src.Tail, src.Chain, each, put)
 	}
-	// Only the run's old pack has the events. Its blocks are copied unchanged. Pause gives up the view of Badger for that time.
-	s.Pause()
-	for at := event.Offset(0); at < s.Tail && err == nil; {
-		block, _, end := s.Pointer.BlockAt(at)
+	// Only the run's old pack has the events. Its blocks are copied unchanged. That needs no view of Badger, so Pause releases
+	// the view before the downloads.
+	src.Pause()
+	for at := event.Offset(0); at < src.Tail && err == nil; {
+		block, _, end := src.Pointer.BlockAt(at)
 		var contents [][]byte
-		if contents, err = p.state.ReadBlocks(ctx, s.Store, []stored.Block{block}); err == nil {
-			err = s.Store.EachInBlock(s.Pointer, contents[0], at, each)
+		if contents, err = p.state.ReadBlocks(ctx, src.Store, []stored.Block{block}); err == nil {
+			err = src.Store.EachInBlock(src.Pointer, contents[0], at, each)
 		}
 		if err == nil {
 			at, err = end, put(uint64(end-at), contents[0])
@@ -188,7 +192,7 @@ func (p *PackWriter) writeBlocks(ctx context.Context, s *state.RunRead, packed *
 
 // open opens an ended run as Badger has it. A run that only forks keep gets a head with nothing but its log. archived
 // is the run's pointer, also if this node has a copy. The caller closes the run.
-func (p *PackWriter) open(sid stored.StreamID) (s *state.RunRead, archived *stored.Pointer, err error) {
+func (p *PackWriter) open(sid stored.StreamID) (src *state.RunRead, archived *stored.Pointer, err error) {
 	err = p.state.ViewStored(func(v *stored.View) error {
 		r, err := stored.LiveRun(v.Txn, sid)
 		if err == nil {
@@ -212,9 +216,9 @@ func (p *PackWriter) open(sid stored.StreamID) (s *state.RunRead, archived *stor
 			pointer, err = stored.PointerWithoutCopy(v.Txn, sid)
 		}
 		if err == nil {
-			s = &state.RunRead{Run: r, LogRead: state.LogRead{LogHead: r.LogHead, View: v.Hold(), ArchiveAccess: state.ArchiveAccess{Pointer: pointer}}}
+			src = &state.RunRead{Run: r, LogRead: state.LogRead{LogHead: r.LogHead, View: v.Hold(), ArchiveAccess: state.ArchiveAccess{Pointer: pointer}}}
 		}
 		return err
 	})
-	return s, archived, err
+	return src, archived, err
 }

@@ -18,7 +18,7 @@ func createKey(tx *transaction, c *event.CreateKey) event.Result {
 	keys := tx.state.AccessKeys
 	switch {
 	case keys.Find(c.ID) != nil:
-		return refuse(event.ErrStaleVerdict) // ids are random
+		return refuse(event.ErrStaleVerdict) // the id is in use; ids are random, so this should not happen
 	case c.Creator != "" && keys.Find(c.Creator) == nil:
 		return refuse(event.ErrKeyNotFound)
 	case countKeys(tx, c.Creator) >= event.MaxKeys:
@@ -70,6 +70,7 @@ func revokeKey(tx *transaction, id event.KeyID) event.Result {
 		}
 	}
 	revokeSubscriptions(tx, func(owner event.KeyID) bool { return revoked[owner] })
+	// This removes each schedule whose key does not exist any more.
 	revokeSchedules(tx)
 	return event.Result{}
 }
@@ -92,6 +93,7 @@ func revokeSubscriptions(tx *transaction, revoked func(owner event.KeyID) bool) 
 	}
 }
 
+// storeKey writes a key to memory (tx.state), to the changes for the next flush (tx.changes), and to the state hash (tx.effects).
 func storeKey(tx *transaction, k *event.Key) {
 	tx.state.AccessKeys.Set(k, tx.index)
 	value := stored.EncodeAccessKey(k)

@@ -46,8 +46,9 @@ func addStream(tx *transaction, s *stored.Stream) {
 	o := tx.changes
 	o.SetStreamName(s.Name, stored.NameEntry{SID: s.SID})
 	o.SetStream(s)
-	// 40 estimates the bytes for the next flush.
+	// Tell the next flush that the stream is new. 40 is an estimate of the bytes that it must write for this.
 	o.Mark(s.SID, stored.ChangeCreated, 40)
+	// StreamNames has a hash of each name, and decides whether a stream exists.
 	tx.state.StreamNames.Add(stored.FingerprintOf(s.Name))
 	if s.Expires() {
 		tx.state.Expiries.Add(s)
@@ -77,7 +78,9 @@ func dropStream(tx *transaction, s *stored.Stream) {
 	o.DropStream(s)
 	tx.state.StreamNames.Remove(stored.FingerprintOf(s.Name))
 	tx.state.Cache.ForgetStream(s)
+	// The stream's bytes are still in this node's files. Note that a later erasure must remove them.
 	recordErasure(tx)
+	// tx.effects becomes the state hash.
 	tx.effects.WriteString("dropped")
 	tx.effects.Write(s.SID[:])
 }

@@ -35,6 +35,7 @@ func Search(text string) ([]byte, error) {
 	return frame{file: "docs/search", title: "Search", query: text, main: b.String()}.render()
 }
 
+// outcome returns the sentence above the list of hits, as HTML.
 func outcome(q query, hits int) string {
 	switch {
 	case len(q.absent) > 0:
@@ -53,6 +54,7 @@ func outcome(q query, hits int) string {
 // excerpt returns the words around the first match in a passage, as HTML with the matches marked.
 func excerpt(q query, passage string) string {
 	words := strings.Fields(passage)
+	// fit is a score. It is 0 for a word that has nothing of the query.
 	matches := func(word string) bool { return q.fit(normalize(word)) > 0 }
 	// Begin a quarter of the excerpt before the first match. Near the end of the passage, begin earlier, to fill the excerpt.
 	from := max(0, min(slices.IndexFunc(words, matches)-excerptWords/4, len(words)-excerptWords))

@@ -114,7 +114,8 @@ func (c *floorCmd) sync() (time.Duration, error) {
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	zeros := make([]byte, 16<<10) // in small steps like the log, which makes later syncs faster
+	// Fill 4 MiB with zeros. The measured writes go round and round in this range.
+	zeros := make([]byte, 16<<10) // small writes, as in the Raft log's segments; they make later syncs faster
 	for range 4 << 20 / len(zeros) {
 		if _, err := f.Write(zeros); err != nil {
 			return 0, err

@@ -54,8 +54,8 @@ func (h claimingHosts) finish(ctx context.Context, run client.ClaimedRun) error 
 // idlePause is the time before each measured request of an idle host. Its claim reaches the leader meanwhile.
 const idlePause = 10 * time.Millisecond
 
-// starts returns the median times of n runs: from the request that creates the run until an idle host has it, and of one
-// append of that host.
+// starts creates and finishes n runs, one after the other, and returns two medians. start is the time from the request that
+// creates a run until an idle host has it. oneAppend is the time of that host's append which finishes the run.
 func (h claimingHosts) starts(ctx context.Context, n int) (start, oneAppend time.Duration, err error) {
 	starts, appends := make([]time.Duration, n), make([]time.Duration, n)
 	for i := range n {
@@ -75,6 +75,7 @@ func (h claimingHosts) starts(ctx context.Context, n int) (start, oneAppend time
 	return start, oneAppend, nil
 }
 
+// start lets a host wait for a run, and then creates one. It returns the run, and how long it took to reach the host.
 func (h claimingHosts) start(ctx context.Context) (client.ClaimedRun, time.Duration, error) {
 	var user sync.WaitGroup
 	var began time.Time

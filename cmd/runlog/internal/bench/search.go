@@ -84,6 +84,7 @@ func (c *searchCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(c.Data)) }()
 	}
+	// With --prepare, only --archived needs a running cluster, which moves the runs to the archive.
 	if err := c.createData(ctx, recorded); err != nil || c.Prepare && !c.Archived {
 		return err
 	}
@@ -152,6 +153,7 @@ func (c *searchCmd) prepare(ctx context.Context, s *searchedCluster) error {
 		return err
 	}
 	status, err := s.client.SetArchive(ctx, event.ArchiveChange{Enabled: new(true), KeepLocalMs: new(int64(0))})
+	// Wait until all runs are archived, and the backup has its first complete copy of the state (BaseAt).
 	for err == nil && (status.WaitingRuns > 0 || status.BaseAt == nil) {
 		if err = sleep.For(ctx, time.Second); err == nil {
 			status, err = s.client.Archive(ctx)
@@ -193,9 +195,10 @@ func (c *searchCmd) measure(ctx context.Context, s *searchedCluster, p *searchPo
 // measureIndexing compares the appends after a start without the index with those after a start with it. Afterwards the nodes
 // have their index again.
 func (c *searchCmd) measureIndexing(ctx context.Context, t *cli.Terminal, nodes []supervise.Node) (ratio float64, err error) {
-	var rates [2][]float64
+	var rates [2][]float64 // 0: after a start with the index; 1: after a start without it
 	appends := func(into *[]float64) error {
 		return c.withCluster(ctx, t, func(s *searchedCluster) error {
+			// Only in the pass with the index, search once first. benchPrefix is a random word that no run has.
 			if into == &rates[0] {
 				if _, err := searchAll(ctx, s.client, benchPrefix()); err != nil { // waits for the checks after a start
 					return err
@@ -253,6 +256,7 @@ func (c *searchCmd) measureReads(ctx context.Context, cl *client.Client, leader 
 		into *firstAndRest
 		read func() error
 	}{
+		// benchPrefix is a random word that no run has. The word from uniqueWords occurs in exactly one run.
 		{&p.RunList, list("/v1/runs")},
 		{&p.ThreadList, list("/v1/threads")},
 		{&p.Search, func() error { return c.search(ctx, cl, benchPrefix(), 0) }},
@@ -294,6 +298,8 @@ func searchAll(ctx context.Context, cl *client.Client, word string) (all event.S
 	return all, nil
 }
 
+// countAll reads the statistics of all runs. If a response is not complete, it covers only the runs from its Since on, and the
+// next request asks for the older ones.
 func countAll(ctx context.Context, cl *client.Client) error {
 	for f := (event.RunFilter{Since: new(event.Time)}); ; {
 		stats, err := cl.Stats(ctx, f)
@@ -306,7 +312,7 @@ func countAll(ctx context.Context, cl *client.Client) error {
 
 // measureAppends measures appends without and with searches in turn.
 func (c *searchCmd) measureAppends(ctx context.Context, cl *client.Client, leader string, p *searchPoint) error {
-	var rates [2][]float64
+	var rates [2][]float64 // 0: the even passes, without searches; 1: the odd passes, with them
 	for i := range 2 * c.Rounds {
 		rate, err := c.appendRate(ctx, cl, leader, i%2*c.Searches)
 		if err != nil {

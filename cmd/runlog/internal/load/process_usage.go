@@ -18,6 +18,7 @@ func CPU(pid int) time.Duration {
 	}
 	_, fields, _ := strings.Cut(string(b), ") ") // the name of the program can contain spaces
 	var user, system int64
+	// Fields 11 and 12 after the name, counted from 0, are utime and stime, in ticks of the clock: see proc(5).
 	if f := strings.Fields(fields); len(f) > 12 {
 		_, _ = fmt.Sscan(f[11], &user) // the kernel writes numbers
 		_, _ = fmt.Sscan(f[12], &system)
@@ -33,7 +34,7 @@ func DiskBytes(dir string) (bytes int64) {
 		}
 		if info, err := d.Info(); err == nil {
 			if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-				bytes += stat.Blocks * 512
+				bytes += stat.Blocks * 512 // stat(2) counts blocks of 512 bytes
 			}
 		}
 		return nil
