@@ -26,18 +26,18 @@ func needsUpgrade(err error) bool {
 
 // RequireLevel returns nil if the cluster has a level, and otherwise an [ErrUpgradePending] that names the feature. The
 // client calls it before it uses a new field or parameter, because an older node ignores those. A cluster raises its
-// level shortly after its start or its upgrade, so RequireLevel asks again for Config.RetryFor.
+// level shortly after its start or its upgrade, so RequireLevel keeps asking until Config.RetryFor is over.
 func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature string) error {
 	if event.Level(s.level.Load()) >= level {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, s.retry)
 	defer cancel()
-	for n := 0; ; n++ {
+	for attempt := 0; ; attempt++ {
 		var got struct{ Level event.Level }
-		a, err := s.do(ctx, &call{method: http.MethodGet, path: "/v1/access", repeatable: true})
+		resp, err := s.do(ctx, &call{method: http.MethodGet, path: "/v1/access", repeatable: true})
 		if err == nil {
-			err = decode(a, &got)
+			err = decode(resp, &got)
 		}
 		// A node that is too old for the request is no error here: got.Level stays 0, and the loop tries again.
 		switch {
@@ -46,7 +46,7 @@ func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature s
 		case got.Level >= level:
 			s.level.Store(uint64(got.Level))
 			return nil
-		case !s.pause(waiting, n, 0):
+		case !s.pause(waiting, attempt, 0): // no time is left for another attempt
 			return fmt.Errorf("%s: %s cannot be used yet: %w, or a node runs with --hold-level", codeUpgradePending, feature, ErrUpgradePending)
 		}
 		// Ask the next node, because this one can have an old version or an old state.

@@ -32,7 +32,7 @@ type Thread struct {
 	Interrupts      []event.Interrupt
 	NextCursor      string          // for the page of older runs; empty on the last page
 	Metadata        json.RawMessage // a JSON object, or nil; see [Client.PatchThread]
-	MissingRunID    event.RunID     // set if the chain of parents that ends at Head is incomplete: the run that is missing
+	MissingRunID    event.RunID     // with [ThreadQuery.Head]: the run that is missing in its chain of parents, if any
 }
 
 // QueuedRun is a run that waits until the older runs of its thread have ended.
@@ -201,7 +201,8 @@ func (c *threads) DeleteThread(ctx context.Context, id event.ThreadID) error {
 type DeleteThreadOptions struct {
 	// Cancel ends the open runs first, without waiting for their hosts.
 	Cancel bool
-	// Children also deletes the threads of all descendants. With Cancel, deferred children are dropped: they do not run.
+	// Children also deletes the threads of all descendants. With Cancel, deferred children are dropped: they do not run. A
+	// deferred child is one that would start when its parent ends (steps.Defer).
 	Children bool
 }
 
@@ -243,8 +244,8 @@ type Envelope struct {
 	Omitted  int       // number of older messages that were left out
 }
 
-// Envelope reads a thread's envelope. It includes what an open run has written so far, so an agent with steps needs
-// steps.Prompt.
+// Envelope reads a thread's envelope. It includes what an open run has written so far, so a host that takes the run over would
+// get another envelope than the first host. An agent with steps needs the same prompt on each host, and must use steps.Prompt.
 func (c *threads) Envelope(ctx context.Context, id event.ThreadID, q EnvelopeQuery) (Envelope, error) {
 	v := q.Read.query()
 	setText(v, "head", string(q.Head))

@@ -7,11 +7,12 @@ import (
 )
 
 // An event in a command consists of its type (uint8), a mask of the fields that follow (uvarint), these fields in the
-// order of their bits, and the raw JSON (uvarint length, bytes). The fields are strings, except where noted.
+// order of their bits, and the raw JSON (uvarint length, bytes). The fields are those of the event's [Header]: what the state
+// machine needs for its decisions, so that it need not parse the JSON. They are strings, except where noted.
 const (
 	bitID = 1 << iota
 	bitMessageID
-	bitLane
+	bitLane // the subagent that has sent the event
 	bitRunID
 	bitThreadID
 	bitParentRunID
@@ -19,8 +20,8 @@ const (
 	bitNamed       // no field: a chunk has a name
 	bitFlaw        // the first error by AG-UI's schemas
 	bitDialogue    // a count and the ids of interrupts, then a count and the decisions (id, u8: 1 if cancelled)
-	bitReview      // uvarint
-	bitCallsReview // uvarint
+	bitReview      // uvarint: the thread's version at which the proposing node has checked the decisions. See [Review]
+	bitCallsReview // uvarint: the same for an event that could replace an approved tool call
 )
 
 func appendEventBytes(dst []byte, e *Event) []byte {

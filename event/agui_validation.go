@@ -63,6 +63,7 @@ func (s *validator) prependPath(wasValid bool, name string, index int) {
 	if name == "" {
 		name = "[" + strconv.Itoa(index) + "]"
 	}
+	// The flaw begins with a space, an index or a name. Only a name needs a dot before it, as in "messages[0].id is missing".
 	if s.flaw[0] != ' ' && s.flaw[0] != '[' {
 		name += "."
 	}
@@ -153,7 +154,7 @@ func (s *validator) attribute(a *attribute, list []objectField, v byteRange) boo
 	wasValid, known := s.flaw == "", true
 	switch {
 	case v.to == 0:
-		if a.need >= required {
+		if a.need >= required { // required, or present, which also allows null
 			s.reportFlaw("is missing")
 		}
 	case !s.isNull(v):
@@ -167,6 +168,7 @@ func (s *validator) attribute(a *attribute, list []objectField, v byteRange) boo
 		}
 	}
 	s.prependPath(wasValid, a.name, 0)
+	// A value that the client does not know makes it ignore the object only if the attribute is required.
 	return known || a.need != required
 }
 
@@ -251,7 +253,7 @@ func (s *validator) list(a *attribute, v byteRange) int {
 			if s.first(e) != '"' {
 				s.reportFlaw("is not a string")
 			}
-		default:
+		default: // the content of a message, or the output of a tool
 			s.part(a, e)
 		}
 		s.prependPath(wasValid, "", n)
@@ -310,7 +312,8 @@ func isPointer(s string) bool {
 	return true
 }
 
-// safeInteger reads a JSON number that is an integer and that JavaScript represents exactly.
+// safeInteger reads a JSON number that is an integer and that JavaScript represents exactly. [MaxRecordSeq] serves as the limit,
+// because it equals Number.MAX_SAFE_INTEGER.
 func safeInteger(raw []byte) (int64, bool) {
 	if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
 		return n, n >= -MaxRecordSeq && n <= MaxRecordSeq

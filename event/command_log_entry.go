@@ -75,7 +75,7 @@ func DecodeEntry(b []byte) (Entry, error) {
 	}
 	w := wireDecoder{encoding.Read(b[5:])}
 	e := Entry{Time: Time(w.Uint64())}
-	n := w.Count(2)
+	n := w.Count(2) // a command has at least 2 bytes, which limits a damaged count
 	e.Commands = make([]Command, 0, n)
 	for range n {
 		c, err := w.command()

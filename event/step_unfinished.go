@@ -2,9 +2,11 @@ package event
 
 import "encoding/json"
 
-// EarlierStep is a step that an earlier run began after it had resumed an interrupt. That run did not succeed, so the interrupt
-// opened again. The host of the present run continues this step, so that its effect does not happen twice. Its JSON is part
-// of the API.
+// EarlierStep is a step that the present run continues from an earlier run. Its JSON is part of the API.
+//
+// For example, a user approves a payment. Run A resumes that interrupt, begins the payment's tool, and fails. So the interrupt
+// opens again, and run B resumes it. B's host gets A's records of the tool and its idempotency key, so that the payment does not
+// happen twice.
 type EarlierStep struct {
 	// ToolCallID is set only for a tool. It is the id of the call in the transcript of the branch.
 	ToolCallID string `json:"toolCallId,omitempty"`
@@ -13,7 +15,8 @@ type EarlierStep struct {
 	// RunID and Name say where the step first began. Its key is computed from them.
 	RunID RunID  `json:"runId"`
 	Name  string `json:"name"`
-	// Answered says that the branch before the present run has a result for the call. A denial does not count.
+	// Answered says that the call has a result in the transcript before the present run. A result which says that a person has
+	// denied the call does not count.
 	Answered bool `json:"answered"`
 	// Result is the TOOL_CALL_RESULT of a tool that has an outcome, if Answered is false.
 	Result json.RawMessage `json:"result,omitempty"`
@@ -26,7 +29,8 @@ type EarlierStep struct {
 type EarlierRecord struct {
 	// Event is the content of the record, such as {"begin":"tool:pay-1#1"}.
 	Event json.RawMessage `json:"event"`
-	// Events are the events directly before the record to which it refers: one for "result", and N for "emitted".
+	// Events are the events directly before the record that hold its value. A record with the field "result" has one, the
+	// TOOL_CALL_RESULT. A record with "emitted":N has N.
 	Events []json.RawMessage `json:"events,omitempty"`
 }
 

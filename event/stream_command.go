@@ -1,6 +1,7 @@
 package event
 
-// This file has the commands about plain streams of the Durable Streams protocol.
+// This file has the commands about plain streams of the Durable Streams protocol. A plain stream is a named log of arbitrary
+// messages that is no run. A name can be used again after a deletion, and a [Generation] tells these streams apart.
 
 // CreateStream creates a stream. If a stream with the same name and configuration exists, the result is that stream.
 // *CreateStream implements Command. Result.Created reports whether the stream is new.
@@ -30,13 +31,13 @@ type AppendStream struct {
 	Close       bool
 	// Seq is the request's Stream-Seq. It must grow with each append, compared byte by byte. Empty means none.
 	Seq      string
-	Producer *Producer
+	Producer *Producer // makes it safe to repeat the request. nil: the request named no producer
 }
 
 // DeleteStream deletes a stream. While forks read its messages, they are kept and its name stays used.
 type DeleteStream struct{ Name StreamName }
 
-// TouchStream says that a stream with a TTL was read.
+// TouchStream says that a stream with a TTL was read. The TTL counts from the last use, so it begins again.
 type TouchStream struct {
 	Name       StreamName
 	Generation Generation

@@ -8,6 +8,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A claim is a host's request for a run. This file finds the run that a claim gets. It uses these words:
+//
+//   - An [offer] is a run that claims can get. It is "promised" when it was picked for a claim that is not applied yet.
+//   - The reach of a claim is the set of runs that its host wants and may write, given by prefixes of ids.
+//   - A [rank] is a position in the order in which claims get runs, the lowest first. Runs and tenants have one. A tenant with
+//     more runs on hosts has a worse rank, which makes the order fair.
+//   - An agent has a tree of its tenants, and each tenant has a tree of its runs. A [walk] goes through a tree by rank.
+//   - A slot is one unit of concurrency, of an agent or of a limit that runs share. The gate decides who can get a slot of
+//     an agent.
+
 // search finds the runs of one agent that a claim can get, in the order of their [rank]. It merges the runs of all tenants,
 // with one cursor for each. It opens the cursor of a tenant only when that tenant can be the next.
 //
@@ -24,7 +34,7 @@ type search struct {
 	open     cursors // of the open tenants
 
 	// If the agent has no free slot, only borrowers can get a host: runs that may use the slot of a run that waits for them.
-	borrowing bool // borrowers was computed
+	borrowing bool // findBorrowers has run, so borrowers is valid, even if it is empty
 	borrowers []*offer
 }
 
@@ -99,6 +109,7 @@ func (s *search) firstOpen() *cursor {
 // advance moves a cursor to a run that the claim can get. Its head is nil if there is none.
 func (s *search) advance(c *cursor) {
 	for c.head == nil || !s.available(c.head) {
+		// The walk returns the next run, with the part of the reach through which it has found the run.
 		p := c.runs.next()
 		c.head = nil
 		if p.node == nil {
@@ -133,9 +144,11 @@ func (s *search) firstBorrower() *offer {
 	return nil
 }
 
-// findBorrowers returns the runs that may use the slot of another run. A caller that waits for a child lends its slot to its
-// first ready descendant, and these descendants come first. Then come the runs that hold a slot in a limit for which other
-// runs may wait.
+// findBorrowers returns the runs that may use the slot of another run. Without them, there can be a deadlock: all slots of the
+// agent belong to parents that wait for children, and the children wait for a slot.
+//
+// So a run that waits for a child (a caller) lends its slot to its first ready descendant. These descendants come first. Then
+// come the ready runs that hold a slot in a limit for which other runs may wait.
 func (s *search) findBorrowers() []*offer {
 	rr, all := s.readyRuns, s.readyRuns.byAgent[s.agent]
 	if all == nil || rr.settings.Of(s.agent).Paused {
@@ -160,7 +173,8 @@ func (s *search) findBorrowers() []*offer {
 			stuck[t.name] = true
 		}
 	}
-	// A ready run that holds a slot in a limit can be what the waiting runs need. It may borrow a slot, so that it ends.
+	// A run can hold a slot in a limit while it has no host. If the descendants wait for that limit, they can start only after
+	// this run has ended. So it may borrow a slot of the agent, too.
 	for o := range all.slotHolders {
 		blocks := stuck[event.Tenant(o.name)] || gate.Unblocks(o.run())
 		if blocks && slices.ContainsFunc(s.reach, func(r event.Reach) bool { return r.Covers(o.thread(), o.item.id) }) {

@@ -2,18 +2,21 @@ package projection
 
 import "bytes"
 
-// A chunk stream is a text or a tool call that comes as *_CHUNK events. Only its first chunk must have an id, and most other events
-// of the same agent end it.
+// A chunk stream is a text or a tool call that comes as *_CHUNK events. Only its first chunk must have an id, and most other
+// events of the same agent end it.
 //
-// runStreams has the chunk streams that are open in the run, so that [Joined] can open them again for its client. The client's
-// streams can differ from the run's, because an event that Joined has corrected or added can end another agent's stream.
+// [Joined] converts the events of a run for an AG-UI client that has joined late, and corrects or adds events for it. Such an
+// event can end a stream for the client, although the stream continues in the run. The next chunk, without an id, would then
+// belong to nothing. So this file keeps the client's streams in step with those of the run.
+
+// runStreams has the chunk streams that are open in the run, so that [Joined] can open them again for its client.
 type runStreams struct {
 	chunks chunkStreams
 	args   map[string]argBlocks // by agent: the arguments of its call so far
 }
 
-// argBlocks is a JSON string without its quotes, in several blocks. Each joined client has its own copy. One growing slice
-// would copy long arguments five times.
+// argBlocks is a JSON string without its quotes, in several blocks. Each joined client has its own copy. A single slice would be
+// reallocated as it grows, which copies about five times the size of long arguments.
 type argBlocks [][]byte
 
 // argBlockBytes is the size from which a block takes no more deltas.
@@ -28,10 +31,11 @@ func (b argBlocks) with(delta []byte) argBlocks {
 	return b
 }
 
-// restoreStream reads the next event of the run. For a chunk, it returns the events that give the client the stream as the
-// run has it.
+// restoreStream reads the next event of the run. For a chunk, it returns the extra events that the client needs first, so that
+// it has the stream as the run has it.
 func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 	streams := &j.streams
+	// s says what the event does: which streams it closes and, for a chunk, which stream it starts or continues.
 	s := streams.chunks.apply(f)
 	for _, stream := range s.closed {
 		delete(streams.args, stream.owner)

@@ -2,6 +2,10 @@ package projection
 
 // An activity is a message whose content is a JSON object, such as a plan or a progress bar. ACTIVITY_SNAPSHOT sets that
 // content, and ACTIVITY_DELTA patches it.
+//
+// An [entry] is a position in the transcript. After a MESSAGES_SNAPSHOT, two entries can share one message. An activity event
+// changes the content of only one of them, so it works on a copy. [entry.beforeEdit] clears the message's cached hash, and
+// returns the entry.
 
 // activitySnapshot creates an activity message, or replaces the message that has its id, whatever its role. With
 // replace: false, an existing message keeps its content.
@@ -12,7 +16,7 @@ func (t *transcriptFold) activitySnapshot(f *eventFields) {
 	case e == nil:
 		e = t.push(newActivity(f))
 	case e.msg.role == roleActivity && replace:
-		// A new value, because another entry that shares the message keeps the old one.
+		// Copy the message, because another entry that shares it must keep the old content.
 		m := *e.msg
 		m.meta = e.msg.meta.clone()
 		m.doc, m.activityType = newDocument(f.get(fContent)), string(f.get(fActivityType))

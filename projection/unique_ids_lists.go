@@ -36,19 +36,22 @@ func (l listIDs) count(space idSpace, id string) {
 }
 
 // next returns the unique id for the next occurrence of an id, or false if that is not in the conversation yet. If the list has
-// an id less often than the conversation, the list's beginning is missing, except for [occurrences.missingAtEnd].
+// an id less often than the conversation, the oldest uses count as missing. The exception is the number of newest uses that
+// [uniqueIDs.addUnknownCalls] has put into [occurrences.missingAtEnd].
 func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
 	key := idKey{space, id}
 	at, uses := l[key], n.reused[key]
 	if at.seen == 0 {
+		// This is the first occurrence, so align the list with the conversation. uses is empty for an id with only one use.
 		at.inConversation = len(uses)
 		if at.inConversation == 0 && n.isUsed(space, n.latest(space, id)) {
 			at.inConversation = 1
 		}
 		at.missingAtStart = max(0, at.inConversation-at.inList-at.missingAtEnd)
+		// A list that has "a--2" beside "a" has its ids from a transcript. Then "a" means the first use, and not the newest.
 		for _, name := range uses {
 			if name != id && l[idKey{space, name}] != nil {
-				at.missingAtStart = 0 // the ids in the list are different, so it is clear which uses they are
+				at.missingAtStart = 0
 			}
 		}
 	}
@@ -78,7 +81,8 @@ type listedMessage struct {
 	streamed bool // the current run has written the only message with this id
 }
 
-// readList parses a messages array. It skips messages of an envelope, because they already have the right ids.
+// readList parses a messages array. It skips the messages of an envelope, which is a shortened transcript that runlog has made
+// for a new run. They already have the right ids.
 func readList(raw []byte) (list []listedMessage, l listIDs) {
 	l = make(listIDs)
 	it := scan.Elements(raw)
@@ -142,19 +146,20 @@ func readListed(v []byte) listedMessage {
 func (r *idRewriter) list(raw []byte, snapshot bool) {
 	list, l := readList(raw)
 	list = r.listMessages(list, l, snapshot)
-	beginning := 0 // of the current run's turn
+	beginning := 0 // the index at which the current run's turn begins
 	if !snapshot {
 		r.turn.recordInput(list)
 	} else {
 		clear(r.results) // messages that are not in the snapshot are gone
 		clear(r.turn.completed)
-		if !r.level15 {
+		if !r.level15 { // the older rules, of [KindLevel15Transcript], do not tell turns apart
 			beginning = r.separateTurns(list, l)
 		}
 	}
-	listedCalls := make(map[string]string) // calls in the list so far
+	listedCalls := make(map[string]string) // the unique ids of the list's calls so far, by the id that the list has
 	for i, m := range list {
 		if i == beginning {
+			// A result in this turn belongs to the streamed call that waits for one, not to an older call with its id.
 			maps.DeleteFunc(listedCalls, func(id, _ string) bool { return r.turn.streamed[id] > 0 && r.waiting(id) != nil })
 		}
 		r.listCalls(m, l, listedCalls, snapshot)
@@ -182,7 +187,10 @@ func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool
 			m.uniqueID = r.addListedMessage(id, m.role, snapshot)
 		}
 		r.set(m.id, m.uniqueID)
+		// r.used has the number of the run that first used an id, and r.run is the number of the current run.
 		m.older = m.found && r.used[hashID(messageIDs, m.uniqueID)] < r.run
+		// A snapshot replaces the message to which the id refers in the current run. So the listed role counts now, and the
+		// message is no longer only a container that was made for a call (ofCall).
 		if u := r.messages[id]; snapshot && u != nil && u.uniqueID == m.uniqueID {
 			u.assistant, u.ofCall = m.role == roleAssistant, false
 			m.streamed = m.found && m.uniqueID == id && l[idKey{messageIDs, id}].inList == 1
@@ -222,6 +230,7 @@ func (r *idRewriter) listResult(m listedMessage, listedCalls map[string]string, 
 	default:
 		call = r.callOfResult(callID)
 	}
+	// Record that the snapshot has completed a call of the current run. A result from before this run does not count.
 	if snapshot && !r.level15 && !m.older && r.calls[callID] != nil {
 		put(&r.turn.completed, hashID(callIDs, call), true)
 	}
@@ -249,7 +258,8 @@ func (r *idRewriter) removeElement(v []byte) {
 	r.edits = append(r.edits, edit{bytes.LastIndexByte(r.raw[:at], ','), at + len(v), ""})
 }
 
-// addListedMessage returns the unique id of a message that appears only in a list.
+// addListedMessage returns the unique id of a message that appears only in a list. An activity continues from run to run, so it
+// has ids of its own.
 func (r *idRewriter) addListedMessage(id string, role role, snapshot bool) string {
 	if _, known := r.activities[id]; role == roleActivity && !known {
 		return r.activity(id)
@@ -257,12 +267,13 @@ func (r *idRewriter) addListedMessage(id string, role role, snapshot bool) strin
 	if snapshot {
 		return r.addMessage(id, role == roleAssistant)
 	}
+	// The message is from an input, so it counts as older than the current run. A second key records which run has brought it.
 	if !r.isUsed(messageIDs, id) {
 		r.recordAsOlder(messageIDs, id)
 		put(&r.used, hashOfInput(id), r.run)
 		return id
 	}
-	name, _ := r.allocate(messageIDs, id, 2)
+	name, _ := r.allocate(messageIDs, id, 2) // the id is taken, so this is at least its second use
 	return name
 }
 

@@ -18,8 +18,9 @@ type endReport struct {
 	logger  *slog.Logger
 }
 
-// applied adds what an entry of a term changed. It runs on Raft's goroutine, because no other goroutine sees every
-// entry. The end of a run waits for the logger here, as Raft itself also does.
+// applied reports the ends in an applied entry of a term. views has the new state of the runs that the entry has changed. It
+// runs on Raft's goroutine, because no other goroutine sees every entry. So a blocked logger delays Raft here, as it does when
+// Raft itself logs.
 func (r *endReport) applied(term uint64, views []leaseView) {
 	if term != r.term.Load() { // from another leader, or applied again after a restart
 		return
@@ -31,7 +32,8 @@ func (r *endReport) applied(term uint64, views []leaseView) {
 		switch d := v.Offer.Dispatch; {
 		case v.EndedBy == event.StatusLost:
 			reason = endedLost
-		case v.EndedBy == event.StatusCancelled && v.CancelRequested: // without a request, it is a deferred child that was not needed
+		case v.EndedBy == event.StatusCancelled && v.CancelRequested:
+			// A cancel without a request is not reported. It drops a child that was created in advance (deferred) and not needed.
 			reason = endedCancelled
 		case v.EndedBy == event.StatusFailed && d.TimedOut():
 			reason = endedTimeout

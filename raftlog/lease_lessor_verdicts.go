@@ -12,13 +12,16 @@ import (
 // run. The lessor's core, a [lease.Lessor], finds the verdicts that are due. This file proposes them, and reports their results
 // back to the core.
 
-// maxVerdicts limits the verdicts without a result, so that the end of many runs at once neither fills an entry nor delays the
-// probes. A verdict that has failed is retried after one of the two times.
+// Limits and delays of verdicts.
 const (
-	maxVerdicts          = 256
-	verdictRetryAfter    = time.Second
+	// maxVerdicts limits the verdicts without a result. So the end of many runs at once neither fills an entry nor delays the
+	// probes, with which the lessor checks that this node is still the leader.
+	maxVerdicts = 256
+	// verdictRetryAfter is the delay before a verdict that has failed is proposed again.
+	verdictRetryAfter = time.Second
+	// unreadableRetryAfter is that delay if the verdict's run could not be read.
 	unreadableRetryAfter = 30 * time.Second
-	// closingSlack is how much more an end may write than was computed before it was proposed.
+	// closingSlack is how many bytes the end of a run may write beyond the size that withMaxBytes has computed.
 	closingSlack = 1 << 10
 )
 
@@ -44,7 +47,8 @@ func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 		sent = append(sent, verdict)
 		commands = append(commands, event.AppendCommand(nil, ready))
 	}
-	// true marks the commands like those of another node, which are never forwarded. Another leader decides for itself.
+	// The argument true (fromPeer) keeps the commands from being forwarded if this node is no longer the leader. The next leader
+	// finds its own verdicts.
 	queued, err := l.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil { // the node is closing
 		l.finishVerdicts(lt, verdictRetryAfter, sent...)
@@ -65,7 +69,7 @@ func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
 	l.propose(lt, func(limit int) []event.Command { return l.core.Starts(lt.now(), limit-maxVerdicts/2) })
 	l.mu.Lock()
 	next, ok := l.core.NextStart()
-	l.wakeIfNeeded() // a start that fails changes nothing, so only a tick repeats it
+	l.wakeIfNeeded() // an idle lessor has no ticks, and only a tick would repeat a start that fails
 	l.mu.Unlock()
 	alarm.Stop()
 	if ok {
@@ -74,8 +78,9 @@ func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
 	}
 }
 
-// withMaxBytes sets MaxBytes in a verdict that ends a run: a limit for the closing events that Apply writes. Computing it also
-// checks that the run can be read. Otherwise its end in the log would stop every node. Other verdicts stay as they are.
+// withMaxBytes sets MaxBytes in a verdict that ends a run: a limit for the events with which Apply closes the run's open messages
+// and calls. Computing it also checks that the run can be read. If it cannot, Apply would fail at the verdict, and that would
+// stop every node. Other verdicts stay as they are.
 func (l *lessor) withMaxBytes(verdict event.Command) (event.Command, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -118,7 +123,7 @@ func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCo
 // nothing, it is due again after the time in again.
 func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...event.Command) {
 	l.mu.Lock()
-	if l.servedTerm == lt {
+	if l.servedTerm == lt { // otherwise the verdicts are from a leader term that the core no longer knows
 		l.updateCore()
 		for _, v := range verdicts {
 			l.core.Answered(v, again)

@@ -37,7 +37,8 @@ func newQuorumCheck(self raft.ServerID, r *raft.Raft, l *leadership, requests *p
 }
 
 // commitIndex returns the commit index, if confirm finds a majority in no later term than this node's. The index counts only
-// during a leader term: before its LeaderStart is applied, a new leader may not know how far earlier leaders committed.
+// during a leader term, which begins when the leader has applied its own first command, LeaderStart. Before that, a new leader
+// may not know how far earlier leaders committed.
 func (v *quorumCheck) commitIndex(confirm func(term uint64) error) (uint64, error) {
 	lt := v.leadership.leaderTerm.Load()
 	if lt == nil || v.raft.CurrentTerm() != lt.term {
@@ -88,7 +89,7 @@ func (v *quorumCheck) askVoters(term uint64) error {
 			confirmations <- err == nil && remote.NodeID == string(s.ID) && remote.Term <= term
 		})
 	}
-	still := 0
+	still := 0 // the voters that are still in this term or an earlier one
 	for range voters {
 		if <-confirmations {
 			still++
@@ -100,8 +101,8 @@ func (v *quorumCheck) askVoters(term uint64) error {
 	return fmt.Errorf("%d of %d voters confirm term %d: %w", still, len(voters), term, errNotReady)
 }
 
-// askRaftAndVoters is askVoters after a call through Raft's main loop. So it returns late if Raft waits for its disk. The time
-// of leases must stop then, and [service.LogEnd] must wait for the write.
+// askRaftAndVoters is askVoters after a call through Raft's main loop. So it returns late if Raft waits for its disk. Two callers
+// need that. The lessor must not count this time toward the expiry of leases, and [service.LogEnd] must wait for the write.
 //
 // Raft's VerifyLeader alone is not enough. It counts responses that were sent earlier, and a leader that was paused finds such
 // responses when it continues.

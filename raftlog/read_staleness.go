@@ -32,10 +32,10 @@ type staleness struct {
 func (s *staleness) run(ctx context.Context) {
 	// commits is a ring buffer with the leader's commit index at each of the last checks. 0: the leader was silent.
 	var commits [staleChecks]uint64
-	checks, last := 0, time.Now()
+	checks, lastCheck := 0, time.Now()
 	every(ctx, s.after/staleChecks, func() {
 		status := s.status()
-		commits[checks%staleChecks], last = s.committed(status, last), time.Now()
+		commits[checks%staleChecks], lastCheck = s.committed(status, lastCheck), time.Now()
 		checks++
 		// The node is not stale during its first checks, or if it has applied up to any known index in the buffer.
 		stale, applied := checks >= staleChecks, status.Applied

@@ -17,7 +17,7 @@ import (
 // which permission is missing.
 
 const (
-	// tryAttempts is how often [Try] makes a request that fails and is not rejected.
+	// tryAttempts is how often [Try] makes a request that fails. A permanent error ([Refused]) is not retried.
 	tryAttempts = 3
 	// tryPause is the time between them. Google Cloud Storage and R2 accept one change of an object in a second.
 	tryPause = time.Second
@@ -42,7 +42,7 @@ func Try(ctx context.Context, s Store, key string) (err error) {
 		do   func() error
 	}{
 		{"write objects", func() error { return s.Put(ctx, key, bytes.NewReader(first)) }},
-		{"read objects", func() error { return expectBytes(ctx, s, key, 1, first[1:]) }},
+		{"read objects", func() error { return expectBytes(ctx, s, key, 1, first[1:]) }}, // from byte 1, to test a range read
 		{"list objects", func() error { return expectListed(ctx, s, key, true) }},
 		{"replace objects", func() error {
 			// ErrChanged can mean that an earlier attempt has succeeded, and its response was lost. The read below decides.

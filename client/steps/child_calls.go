@@ -205,7 +205,7 @@ func sendCalls(x *execution, batch []*newChild) error {
 	var calls []client.NewCall
 	for _, c := range batch {
 		calls = append(calls, c.call)
-		// cutOff is true if an earlier host has stored the start record. A wait has only one.
+		// A step that waits has only one start record. If the step is cut off, an earlier host has stored it already.
 		if !x.journal.history(c.begin.Begin).cutOff() {
 			begins = append(begins, c.begin)
 		}

@@ -61,16 +61,18 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 		until = clock.after(d)
 	}
 	return performWait[[]Input](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
-		until := t.waitsUntil(until)
+		until := t.waitsUntil(until) // if an earlier host has begun this wait, its time counts
 		if err := t.beginWait(begin, until); err != nil {
 			return record{}, err
 		}
-		// Check the inbox, and if it is empty, wait for a message or the end of the time. The first w is never parked. r.Step
-		// is set when takeInbox has stored the step's outcome.
+		// Check the inbox. If it is empty, park a wait, which blocks until the run's [waiter] sees a message or the end of the
+		// time. Then check again. The waiter ends no other wait until w.settle is called. In the first round, w is only a
+		// placeholder that is never parked. r.Step is set when takeInbox has stored the step's outcome.
 		for w := (&wait{message: true}); ; {
 			r, err := t.takeInbox(ctx, clock.now().UnixMilli() >= int64(until))
 			if r.Step != "" {
-				// Tell the waiter that an inbox has got the last result. It has not seen that if the first check has succeeded.
+				// The waiter needs the kind of the wait that has ended last, to detect a race: see [waiter.handOver]. It does not
+				// know of this one if the first check has succeeded.
 				t.outer.execution.openSteps.ended.Store(w)
 			}
 			w.settle()
@@ -97,7 +99,7 @@ func (t stepCall) takeInbox(ctx context.Context, last bool) (record, error) {
 			return err
 		})
 		if err == nil {
-			err = t.outer.abandoned(ctx)
+			err = t.outer.abandoned(ctx) // ctx has ended, or the function around this step has returned
 		}
 		if err != nil || len(inbox.Inputs) == 0 && !last {
 			return record{}, err

@@ -29,42 +29,42 @@ type startRecordBuffer struct {
 }
 
 // add reports whether the record fits.
-func (u *startRecordBuffer) add(e event.Event) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.bytes+len(e.Raw) > maxUnsentBytes {
+func (b *startRecordBuffer) add(e event.Event) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.bytes+len(e.Raw) > maxUnsentBytes {
 		return false
 	}
-	u.insert(len(u.events), e)
+	b.insert(len(b.events), e)
 	return true
 }
 
 // putBack returns records that an append has taken and not stored.
-func (u *startRecordBuffer) putBack(events []event.Event) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.insert(0, events...)
+func (b *startRecordBuffer) putBack(events []event.Event) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.insert(0, events...)
 }
 
 // insert adds records, and starts the timer for the first one. The caller holds the mutex.
-func (u *startRecordBuffer) insert(at int, events ...event.Event) {
-	if len(u.events) == 0 && len(events) > 0 {
-		u.timer = time.AfterFunc(startRecordDelay, u.flush)
+func (b *startRecordBuffer) insert(at int, events ...event.Event) {
+	if len(b.events) == 0 && len(events) > 0 {
+		b.timer = time.AfterFunc(startRecordDelay, b.flush)
 	}
-	u.events = slices.Insert(u.events, at, events...)
+	b.events = slices.Insert(b.events, at, events...)
 	for _, e := range events {
-		u.bytes += len(e.Raw)
+		b.bytes += len(e.Raw)
 	}
 }
 
-func (u *startRecordBuffer) take() []event.Event {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	events := u.events
+func (b *startRecordBuffer) take() []event.Event {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	events := b.events
 	if len(events) > 0 {
-		u.timer.Stop()
+		b.timer.Stop()
 	}
-	u.events, u.bytes = nil, 0
+	b.events, b.bytes = nil, 0
 	return events
 }
 
@@ -89,7 +89,7 @@ func (t stepCall) start(begin record) error {
 //
 //   - The step has NoRepeat. Without the record, a new host would run it again.
 //   - The run resumes an interrupt. If it fails, the next run learns from these records which steps have begun.
-//   - A crash test serves the run.
+//   - A crash test serves the run (x.probe).
 //   - The step is the tool for a call that this run is not known to have made, such as an approved call of an earlier run.
 func (t stepCall) needsStartRecord() bool {
 	x := t.outer.execution

@@ -9,9 +9,13 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file has the waiter: one goroutine for each run, which looks after the steps that wait (the parked waits of wait.go).
-// It gives each wait its result when its timer is over, or when wait_polling.go has found its message or the end of its child. If the
-// run does nothing but wait, the waiter gives up its concurrency slots, or releases the run (wait_release.go).
+// This file has the waiter: one goroutine for each run, which looks after the steps that wait. Such a step blocks on a [wait],
+// which is then "parked". The waiter gives each wait its result when its timer is over, or when a long poll (wait_polling.go) has
+// found its message or the end of its child. If the run does nothing but wait, the waiter gives up its concurrency slots, or
+// releases the run (wait_release.go).
+//
+// The "competitors" of a timer are the messages and children that the run's other waits wait for. For example, an agent races a
+// sleep against a child. If the child has ended first, the sleep must not win only because this host has not heard of that yet.
 
 const (
 	// settleFor is the time in which other goroutines of the agent can call their steps, or cancel them.
@@ -47,7 +51,8 @@ func (wr *waiter) run() {
 		if wr.perform(action) {
 			continue
 		}
-		// Nothing is due. Keep the long poll open, and sleep until something changes.
+		// Nothing is due. cover keeps a long poll open for all that is awaited, and returns when it must be called again. Sleep
+		// until then, until the next review, or until something changes.
 		timer.Reset(min(action.reviewAfter, wr.poller.cover(action.awaited)))
 		select {
 		case <-x.openSteps.changed:
@@ -89,7 +94,7 @@ type waiterAction struct {
 
 func (a *waiterAction) reviewWithin(d time.Duration) { a.reviewAfter = min(a.reviewAfter, d) }
 
-// review checks the waits. If the run should leave this host, it stops the work.
+// review checks the waits, and returns what to do next. If the run should leave this host, review also stops the work on it.
 func (x *execution) review() waiterAction {
 	steps, now := x.openSteps, x.clock.now()
 	steps.mu.Lock()
@@ -100,13 +105,16 @@ func (x *execution) review() waiterAction {
 	awaited, until := steps.parked.awaited()
 	action := waiterAction{awaited: awaited, reviewAfter: clockCheck}
 	hasTimer, untilTimer := until != 0, time.UnixMilli(int64(until)).Sub(now)
-	// If the next timer is due already, firstOver has skipped its scope, and a change will wake the waiter.
+	// The next timer can be due already. Then firstOver has held it back, because a wait that an earlier host began in the same
+	// scope is not parked again yet. Parking that wait will wake the waiter, so no review is scheduled.
 	if hasTimer && untilTimer > 0 {
 		action.reviewWithin(untilTimer)
 	}
 	if len(steps.parked) == 0 || !steps.onlyWaits() {
 		return action
 	}
+	// The run only waits, so decide whether it stays on this host. A timer within keepFor is a short wait. run.quiet is the time
+	// since the last activity of the steps.
 	run := describeWaitingRun(x, awaited, hasTimer && untilTimer <= keepFor)
 	if run.quiet < settleFor { // other goroutines may be about to call their steps
 		action.reviewWithin(settleFor - run.quiet)
@@ -119,7 +127,7 @@ func (x *execution) review() waiterAction {
 	case releaseForDrain:
 		x.writer.stop(ErrDrained)
 	case releaseUntilOver:
-		x.writer.stop(&departure{awaited, until})
+		x.writer.stop(&departure{awaited, until}) // the cause of the stop says what the released run waits for
 	}
 	action.yields = len(awaited.Calls) > 0
 	return action
@@ -132,7 +140,7 @@ func (wr *waiter) checkCompetitors(competitors client.Awaited, until event.Time)
 	wr.checkedAt = max(until, event.Time(x.clock.now().UnixMilli()))
 	err := x.writer.retry(func(ctx context.Context) error {
 		arrived, err := x.handle.Await(ctx, competitors, 0)
-		// Nobody knows when a message has come. It gets the earliest time, 1, so it wins, as it does on a new host.
+		// The response does not say when a message came. So it gets the earliest time, 1, and wins, as it does on a new host.
 		x.openSteps.recordArrivals(arrived, 1)
 		return err
 	})
@@ -148,6 +156,7 @@ func (wr *waiter) handOver(w *wait) {
 	if previous := x.openSteps.ended.Swap(w); previous != nil && !isSameKind(previous, w) {
 		_ = sleep.For(x.writer.ctx, settleFor)
 	}
+	// The run takes back the slots that it has given up, before it continues. unpark fails if the step no longer waits.
 	if x.yielding.reacquire() != nil || !x.openSteps.unpark(w) {
 		return
 	}
@@ -155,7 +164,8 @@ func (wr *waiter) handOver(w *wait) {
 	<-w.settled
 }
 
-// isSameKind reports whether two waits are both for a timer, both for an inbox, or both for a child.
+// isSameKind reports whether two waits are both for a timer, both for an inbox, or both for a child. Only a wait for a child
+// has a key.
 func isSameKind(a, b *wait) bool {
 	return a.message == b.message && (a.key == "") == (b.key == "")
 }

@@ -14,10 +14,11 @@ import (
 // This file sets up the log of the commands that run for long. A reader of their output that blocks must not stop them.
 
 // queueLog replaces the terminal's standard error with a queue in front of it, so that a blocked log does not stop a server. If
-// the queue has dropped lines, a logger from the function logger reports their number. [run] flushes the queue at the end.
-func queueLog(t *cli.Terminal, logger func(io.Writer) *slog.Logger) *logqueue.Queue {
+// the queue has dropped lines, it logs their number. newLogger makes the logger for that message. [run] flushes the queue at the
+// end.
+func queueLog(t *cli.Terminal, newLogger func(io.Writer) *slog.Logger) *logqueue.Queue {
 	queue := logqueue.New(t.Err, func(to io.Writer, lines uint64) {
-		logger(to).Error("lines of this log were dropped, because its output was blocked", "lines", lines)
+		newLogger(to).Error("lines of this log were dropped, because its output was blocked", "lines", lines)
 	})
 	t.Err = queue
 	return queue
@@ -32,8 +33,10 @@ func flushLog(t *cli.Terminal) {
 	}
 }
 
-// pipeTo returns a file through which child processes write to a log. With another kind of writer, package exec would report
-// the end of a child only after the end of that child's own children. The caller must call finish.
+// pipeTo returns a file through which child processes write to a log. The caller must call finish.
+//
+// If the output is no file, exec.Cmd makes a pipe itself, and its Wait returns only when all processes have closed that pipe.
+// So a grandchild that lives on would hide the end of the child.
 func pipeTo(log io.Writer) (_ *os.File, finish func(), _ error) {
 	r, w, err := os.Pipe()
 	if err != nil {

@@ -20,6 +20,7 @@ func StringEnd(b []byte, i int) int {
 			return -1
 		}
 		j += n
+		// Count the backslashes before this quote. With an even number, the quote is not escaped and ends the string.
 		back := j
 		for back > i+1 && b[back-1] == '\\' {
 			back--

@@ -31,8 +31,8 @@ func (l *badgerLog) Errorf(f string, a ...any) {
 	}
 	level := slog.LevelError
 	if strings.HasPrefix(f, "Unable to read: Key") || strings.HasPrefix(f, "Key: ") {
-		// Badger could not read a value. Either it has just moved the value, and [Sealed] reads it again. Or the value is
-		// damaged, and its reader reports that.
+		// Badger could not read a value. Either it has just moved the value to a new file, and our function [Sealed] looks it up
+		// again. Or the value is damaged, and its reader reports that.
 		level = slog.LevelDebug
 	}
 	l.log.Log(context.Background(), level, err.Error())

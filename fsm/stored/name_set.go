@@ -2,9 +2,9 @@ package stored
 
 import "encoding/binary"
 
-// NameSet contains the fingerprints of the names of all plain streams. It decides whether a stream exists. Badger cannot
-// decide this, because it also returns "not found" after some kinds of damage. Each flush stores the number of names and
-// their sum, and opening the state compares them.
+// NameSet contains the fingerprints (hashes of 16 bytes) of the names of all plain streams, which are the streams that are no
+// runs. It decides whether a stream exists. Badger cannot decide this, because it also returns "not found" after some kinds of
+// damage. Each flush stores a [nameChecksum]. Opening the state loads the names, and compares them with that checksum.
 //
 // A node can have millions of names. So they are in many small tables, and each table grows alone. No command waits long
 // for that.
@@ -55,5 +55,5 @@ func (p *nameChecksum) add(f Fingerprint) {
 	p.sum.Xor(f)
 }
 
-// Proof returns what is stored to compare the next load with.
+// Proof returns the checksum of the set.
 func (n *NameSet) Proof() nameChecksum { return nameChecksum{n.count, n.Sum} }

@@ -33,9 +33,9 @@ type Caller struct {
 
 	root      bool        // the key is a root key: it is in the node's own files, and may do everything
 	created   bool        // the key was created by a key that is no root key
-	woken     bool        // the caller has the token that a subscription has sent to its consumer
+	woken     bool        // the credential is a wake token, which a subscription to streams sends to its consumer
 	generated event.RunID // the id that the node has chosen for the request's new run: see Generated
-	fixed     fixedValues // the values that the grants have given to the request's new run: see FixRun
+	fixed     fixedValues // the values that the grants prescribe for the request's new run: see FixRun
 	// permissions has the grants of the ticket, of its key and of the key's creator. Each set must allow a request.
 	permissions []permission
 	checker     *Checker
@@ -62,7 +62,8 @@ func (c *Caller) Grants() []event.Grant {
 	return c.permissions[0]
 }
 
-// Whole checks a verb that applies to the whole cluster. It returns nil if the caller has it.
+// Whole checks a verb that applies to the whole cluster, such as the right to manage keys. Such a verb has no object, so any
+// grant with it is enough. Whole returns nil if the caller has it.
 func (c *Caller) Whole(verb event.Verb) error {
 	if c == nil {
 		return nil
@@ -78,7 +79,8 @@ func (c *Caller) Whole(verb event.Verb) error {
 	return nil
 }
 
-// Some checks that the caller has the verb for anything at all. It rejects a request before its body is read.
+// Some checks that the caller has the verb in any grant, whatever that grant covers. It rejects a request before its body is
+// read, when the object is not known yet.
 func (c *Caller) Some(verb event.Verb) error {
 	if c == nil || c.all(func(p permission) bool { return p.whole(verb) }) {
 		return nil
@@ -161,7 +163,7 @@ func (c *Caller) ThreadOf(ctx context.Context, verb event.Verb, id event.RunID) 
 		return nil // the empty prefix covers all threads, so no lookup is needed
 	}
 	if !c.all(func(p permission) bool { return p.anyThread(verb) || len(p.prefixes(verb)) > 0 }) {
-		return lacksThread(verb, event.ThreadID(id))
+		return lacksThread(verb, event.ThreadID(id)) // the thread was not looked up, so the error has the run's id
 	}
 	_, err := c.findThread(ctx, id, func(thread event.ThreadID) bool { return c.Thread(verb, thread) == nil })
 	return err
@@ -174,17 +176,17 @@ func (c *Caller) Everything(verb event.Verb) bool { return c.ID(verb, "") == nil
 // a single empty prefix. If it covers none, the error says so.
 func (c *Caller) Prefixes(verb event.Verb) ([]string, error) {
 	// Intersect the prefixes of all permissions, beginning with the prefix that covers everything.
-	both := []string{""}
+	common := []string{""}
 	if c == nil {
-		return both, nil
+		return common, nil
 	}
 	for _, p := range c.permissions {
-		both = intersectPrefixes(both, p.prefixes(verb))
+		common = intersectPrefixes(common, p.prefixes(verb))
 	}
-	if len(both) == 0 || len(c.permissions) == 0 {
+	if len(common) == 0 || len(c.permissions) == 0 {
 		return nil, lacks(event.Grant{Prefix: new(string)}, verb)
 	}
-	return both, nil
+	return common, nil
 }
 
 // List returns which ids with a prefix the caller may see in a list. longest is the longest prefix that all of them share,
@@ -272,8 +274,9 @@ func (c *Caller) Write(ctx context.Context, id event.RunID) (epoch *event.Epoch,
 		return nil, err
 	}
 	for _, p := range c.permissions {
+		// First ask without the run's thread. Look that up only if a grant for it could lift the limit.
 		e, limited := p.epoch(id, "")
-		if limited && p.anyThread(event.MayWrite) { // a grant for the run's thread has no limit
+		if limited && p.anyThread(event.MayWrite) {
 			thread, err := c.findThread(ctx, id, func(event.ThreadID) bool { return true })
 			if err != nil {
 				return nil, err

@@ -20,8 +20,8 @@ import (
 // This file verifies credentials, computes what they allow, and signs tickets. An access key is an Ed25519 private key,
 // of which the cluster stores only the public half. A ticket is a JWT that an access key has signed.
 //
-// A rotation gives a key a new pair of halves. The old public half stays valid for a grace period, so a key can have
-// several. A root key is in the files of each node instead of the replicated state, and may do everything.
+// A rotation gives a key a new Ed25519 key pair under the same id. The old public half stays valid for a grace period, so a key
+// can have several. A root key is in the files of each node instead of the replicated state, and may do everything.
 
 // Limits of tickets.
 const (
@@ -96,6 +96,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 	unknown := false
 	find := func(t *jwt.Token) (any, error) {
 		id, _ := t.Header["kid"].(string)
+		// The header crit lists extensions of JWT that a reader must understand. runlog knows none.
 		if _, critical := t.Header["crit"]; critical || !event.CheckKeyID(id) {
 			return nil, errInvalid
 		}

@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// This file has the routes for credentials: who is calling (/v1/access), tickets (/v1/tickets) and keys (/v1/keys).
+// This file has the routes for credentials: who is calling (/v1/access), tickets (/v1/tickets) and keys (/v1/keys). A key is a
+// long-lived secret. A ticket is a short-lived JWT that a key has signed. Both have grants, which say what they allow.
 
 // secured returns a handler that exists only with access control. So nobody can create a key before the cluster is
 // secure.
@@ -29,7 +30,7 @@ func (api *API) secured(h request.Handler) request.Handler {
 // getAccess is GET /v1/access. It tells who is calling.
 func (api *API) getAccess(c *gin.Context) error {
 	body := struct {
-		Open      bool          `json:"open"`
+		Open      bool          `json:"open"` // the node has no access control
 		Key       event.KeyID   `json:"key,omitempty"`
 		Node      string        `json:"node,omitempty"`
 		Name      string        `json:"name,omitempty"`
@@ -74,7 +75,8 @@ func (api *API) createTicket(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	// A grant can fix values of the runs that it creates. An older node would reject a ticket with such a grant.
+	// A grant can prescribe ("fix") values of the runs that are created with it. An older node would reject a ticket with such
+	// a grant.
 	if event.AnyFixesRuns(grants) {
 		if has, err := api.State.HasLevel(c.Request.Context(), event.LevelOfGrants(grants)); !has {
 			return cmp.Or(err, raftlog.ErrUpgrading)
@@ -124,6 +126,7 @@ type keyView struct {
 // listKeys is GET /v1/keys. It shows the keys that the caller has created. An operator sees all.
 func (api *API) listKeys(c *gin.Context) error {
 	ctx := c.Request.Context()
+	// Catch up with the leader, so that the list has the keys that were just created through another node.
 	if err := api.State.Freshen(ctx); err != nil {
 		return err
 	}
@@ -164,7 +167,7 @@ func (api *API) createKey(c *gin.Context) error {
 	if !who.Root() {
 		cmd.Creator = who.Key
 	}
-	access.Audited(c, string(secret.ID))
+	access.Audited(c, string(secret.ID)) // the audit log records this request, also if it succeeds
 	if err := api.write(c, cmd); err != nil {
 		return err
 	}

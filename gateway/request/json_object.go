@@ -29,7 +29,7 @@ type Object struct {
 	fields   map[string]gjson.Result
 	known    []string // the fields of the route, if this is the whole body
 	repeated string   // a field that is there more than once; the last one counts
-	closed   bool     // Only has checked all names
+	closed   bool     // [Object.Only] has checked all names, so no search for misspelled ones is needed
 	Err      error
 }
 
@@ -104,7 +104,8 @@ func (o *Object) Only(names []string) {
 }
 
 // OnlyKnown is [Object.Only] with the fields of the route, for an object from [ParseBody]. It also tolerates the given names.
-// Only the router of package gateway knows the fields. Its tests fail if a route with a body lacks them.
+// The router of package gateway supplies the route's fields. Under another router, OnlyKnown checks nothing. The tests of
+// package gateway fail if a route with a body has no list of fields.
 func (o *Object) OnlyKnown(tolerated ...string) {
 	if o.known != nil {
 		o.Only(slices.Concat(o.known, tolerated))
@@ -194,7 +195,8 @@ func (o *Object) NumberOr(name string, absent, low, high int64) int64 {
 	return absent
 }
 
-// MaxAheadMs is how far ahead a wait can end. It has a minute to spare, so a host can send the limit on its own clock.
+// MaxAheadMs is how far ahead a wait can end. It is a minute more than the documented limit, because a host adds that limit to
+// the time of its own clock, which can be ahead.
 const MaxAheadMs = event.MaxStartMs + 60_000
 
 // Time returns a field that says until when a run waits, or 0 if it is absent. now is the log's time, which can be ahead of
@@ -266,13 +268,14 @@ func (o *Object) OneOf(name, absent, first, second string, more ...string) strin
 	return v.Str
 }
 
-// Raw returns a field's JSON as it was sent, or nil.
-func (o *Object) Raw(name string, is func(gjson.Result) bool, kind string) []byte {
+// Raw returns a field's JSON as it was sent, or nil. isKind checks the value's type, and kind names that type for the error,
+// such as "an object".
+func (o *Object) Raw(name string, isKind func(gjson.Result) bool, kind string) []byte {
 	v, ok := o.Get(name)
 	if !ok {
 		return nil
 	}
-	if !is(v) {
+	if !isKind(v) {
 		o.Fail(name, "must be "+kind)
 		return nil
 	}

@@ -10,11 +10,11 @@ import (
 // small one.
 const writeBytes = 256 << 10
 
-// Write writes b to a client. The time limit within applies to each part of b.
-func Write(w io.Writer, rc *http.ResponseController, b []byte, within time.Duration) error {
+// Write writes b to a client, in parts of writeBytes. The client must accept each part within the timeout.
+func Write(w io.Writer, rc *http.ResponseController, b []byte, timeout time.Duration) error {
 	for {
 		n := min(len(b), writeBytes)
-		_ = rc.SetWriteDeadline(time.Now().Add(within)) // writers in tests have no deadlines
+		_ = rc.SetWriteDeadline(time.Now().Add(timeout)) // writers in tests have no deadlines
 		if _, err := w.Write(b[:n]); err != nil {
 			return err
 		}

@@ -67,9 +67,11 @@ func (history *chainHistory) addStepRecord(r *Run, e event.Record) {
 	if thrown, ok := parseException(content); ok {
 		history.thrown = &thrown
 	}
+	// {"takes":N}: an inbox has taken a queued run, with its message. A retry cannot start from a step before that.
 	if scan.Member(content, "takes") != nil {
 		history.timeline.takenAt = history.timeline.now()
 	}
+	// {"lost":A,"to":B}: the step A was still open when the outcome of the step B ended their race.
 	if loser := textOf(content, "lost"); loser != "" {
 		history.recordLoss(loser, raceLoss{winner: textOf(content, "to"), awaitable: isTrue(content, "awaitable")})
 	}
@@ -80,11 +82,13 @@ func (history *chainHistory) addStepRecord(r *Run, e event.Record) {
 	history.times.setElapsedMs(rec, e)
 	rec.time = e.Time
 	history.timeline.records = append(history.timeline.records, rec)
+	// The tool's result was marked as interrupted, but this outcome follows it. So that result counts after all: see addEvent.
 	if id, isTool := callOf(rec.name); isTool && id == history.interruptedCall && rec.kind.isOutcome() {
 		history.addResult(id)
 	}
 	history.records = append(history.records, rec)
 	history.hasSteps = true
+	// A message that came as chunks has no END event. It counts as complete when a step succeeds.
 	if rec.kind == success {
 		maps.DeleteFunc(history.openMessages, func(id string, _ bool) bool { return history.chunked[id] })
 	}
@@ -107,13 +111,15 @@ func (history *chainHistory) addEvent(r *Run, e event.Record) {
 		history.calls[call], history.usedTools = true, true
 		history.openCalls[call] = typ == "TOOL_CALL_START"
 	case "RUN_ERROR":
-		if code := textOf(e.Raw, "code"); history.thrown != nil && code != "agent_failed" { // such as steps_diverged
+		// With another code, such as steps_diverged, the error is runlog's own. So the agent has not thrown it on purpose.
+		if code := textOf(e.Raw, "code"); history.thrown != nil && code != "agent_failed" {
 			history.thrown.deliberate = false
 		}
 	case "TOOL_CALL_END":
 		delete(history.openCalls, call)
 	case "TOOL_CALL_RESULT":
 		history.usedTools = true
+		// After a timeout, a result that is marked as interrupted counts only if a step record with the tool's outcome follows.
 		if r.TimedOut && scan.Member(scan.Member(e.Raw, "metadata"), "interrupted") != nil {
 			history.interruptedCall = call
 		} else {

@@ -9,7 +9,9 @@ import (
 // If a run resumes an interrupt and fails, the interrupt opens again, and another run can resume it. So several runs can have worked on
 // one step, such as an approved tool. This file merges their step records into one list for the newest run, the "present" run.
 //
-// An outcome is the record with which a step ends. A failure is "undone" if it is left out so that the step runs again.
+// An outcome is the record with which a step ends. A failure that the agent has not handled, for example, is marked as "undone"
+// ([journal.markUndone]): it is left out, so that the step runs again. This holds only if the user's decision on the interrupt is
+// still the same. After another decision, the old failure stays.
 
 // part is what one run has stored about a step.
 type part struct {
@@ -35,8 +37,9 @@ type step struct {
 	parts []part           // the oldest first
 }
 
-// add adds what one run has stored about a tool. One run can have two tool steps for the same call, if its agent has tried a failed call
-// again. The second step has its own idempotency key and records, so it replaces all earlier parts.
+// add adds what one run has stored about a tool. One run can have two tool steps for the same call, if its agent has tried a
+// failed call again. The second step has its own idempotency key and records, so it replaces all earlier parts. If the first
+// step has succeeded or has no outcome, the second one is ignored.
 func (s *step) add(p part) {
 	if len(s.parts) == 0 || s.parts[len(s.parts)-1].run != p.run {
 		s.parts = append(s.parts, p)
@@ -102,7 +105,8 @@ func (o stepOutcomes) hasSuccess(name string) bool {
 	return ok && e.kind == success
 }
 
-// dropRetriedIn removes the undone failures of the steps that the run of p has tried again, and in which it was cut off.
+// dropRetriedIn removes an undone failure of an earlier run if the run of p has begun that step again, and has not ended it.
+// The step then has no outcome, like any step that was cut off.
 func (o stepOutcomes) dropRetriedIn(p *part) {
 	open := map[string]bool{}
 	for _, r := range p.records {

@@ -14,7 +14,7 @@ import (
 // The input is a list of groups, each a message with its tool calls and their results. A "restored" reply is sent as the model has written
 // it, and not rebuilt from the transcript: see [Answer].
 
-// anthropicMaxID is the limit for the id of a call on Amazon Bedrock.
+// anthropicMaxID is the longest id of a tool call that Amazon Bedrock accepts. The table of formats in prompt.go uses it.
 const anthropicMaxID = 64
 
 type anthropicMessage struct {
@@ -56,7 +56,8 @@ func Anthropic(messages []json.RawMessage) (system string, out []json.RawMessage
 	return p.System, p.Messages
 }
 
-// writeAnthropic returns the system prompt and the messages. For alternate, see [Options.Alternate].
+// writeAnthropic returns the system prompt and the messages. With alternate, it inserts a placeholder for a missing reply: see
+// [anthropicConversation.lacksReply].
 func writeAnthropic(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {
 	var (
 		instructions []string
@@ -115,6 +116,7 @@ func (c *anthropicConversation) add(role string, content []block) {
 	if len(content) == 0 {
 		return
 	}
+	// The first message must be the user's. If it is not, a note says that the earlier conversation is not available.
 	if len(c.messages) == 0 && role != "user" {
 		c.messages = []anthropicMessage{{"user", []block{{Type: "text", Text: openingNote}}}}
 	}
@@ -187,6 +189,7 @@ func blocks(parts []part) []block {
 		default:
 			out[i] = block{Type: "text", Text: p.asText()}
 		}
+		// A model has rejected this attachment before, so a note replaces it.
 		if p.leftOut && out[i].Source != nil {
 			out[i] = block{Type: "text", Text: leftOutNote}
 		}

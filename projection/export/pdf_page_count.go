@@ -18,6 +18,7 @@ const pdfSpace = " \t\r\n\f\x00"
 // a hundred pages of text. The result is 0 if the objects are encrypted.
 func pdfPages(file []byte) int {
 	pages, room := pageObjects(file), maxInflation*len(file)
+	// Page objects can also be compressed, in object streams. Such a stream looks like "/ObjStm … stream DATA endstream".
 	for range maxObjectStreams {
 		_, file, _ = bytes.Cut(file, []byte("/ObjStm"))
 		_, file, _ = bytes.Cut(file, []byte("stream"))

@@ -6,7 +6,8 @@ import "encoding/json"
 // outputs. The conversation is a list of groups, each a message with its tool calls and their results. A group with an original is a reply
 // that is sent as the model has written it: see [Answer]. Other groups are first flattened into [entry] values.
 
-// writeResponses returns the input for the Responses API.
+// writeResponses returns the input for the Responses API. System messages stay among the items, so the first result, the system
+// prompt, is empty. With alternate, placeholders make the user begin and the roles alternate.
 func writeResponses(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {
 	out = []json.RawMessage{}
 	for _, g := range groups {
@@ -46,7 +47,8 @@ func responsesText(role, text string) json.RawMessage {
 	return stringObject("role", role, "content", text)
 }
 
-// responsesAccepts reports whether Responses gets an attachment as a part of its own.
+// responsesAccepts reports whether Responses gets an attachment as a part of its own. It takes all that Chat Completions takes
+// ([chatAccepts]), and further images and documents.
 func responsesAccepts(p part) bool {
 	if chatAccepts(p) || p.kind == "image" && p.provider == "openai" {
 		return true

@@ -18,9 +18,9 @@ const (
 
 // Query is a parsed query. Only one goroutine can use it.
 type Query struct {
-	terms   [][]byte // words and phrases in canonical form
-	buf     []byte
-	longest int // of the terms
+	terms   [][]byte // words and phrases in the form of [canonical]: normalized, and without case
+	buf     []byte   // the canonical form of the part of a text that Find searches now
+	longest int      // the length of the longest term
 
 	// Pause is called between the parts of a long text, so that other work can go on. If it returns false, Find gives up.
 	Pause func() bool
@@ -36,6 +36,7 @@ func Parse(query string) (*Query, error) {
 		return nil, errors.New("must be UTF-8")
 	}
 	q := new(Query)
+	// typed turns typographic quotes into those of a keyboard, so that they also enclose a phrase.
 	for i, part := range strings.Split(strings.Map(typed, query), `"`) {
 		terms := []string{part}
 		if i%2 == 0 { // outside of quotes
@@ -62,11 +63,12 @@ func (q *Query) add(text string) {
 	}
 }
 
-// Match is the position of a query's first word in a text.
+// Match is the position of a query's first word in a text. Find converts a text to canonical form in parts of about 8 KiB, and
+// the conversion changes lengths. So the position has two numbers.
 type Match struct {
 	text []byte
-	from int // where a part of text begins
-	at   int // in the canonical form of the text from there on
+	from int // the index in text at which the part with the match begins
+	at   int // the index of the match in the canonical form of text[from:]
 }
 
 // Find reports whether each word and each phrase of the query is in one of the texts.

@@ -42,7 +42,8 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	if last == 0 {
 		return 0, fmt.Errorf("data directory %s holds no log to recover", dir)
 	}
-	// Remove the mark of a node that has always been the only member of its cluster.
+	// A directory can have a mark which says that no other node has ever had its data. The repair and the check for a split
+	// brain rely on it. Remove it, because nodes of the old cluster can have this data.
 	if err := datadir.SetAlone(dir, false); err != nil {
 		return 0, err
 	}
@@ -88,7 +89,7 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	if err != nil {
 		return err
 	}
-	return damage.Absolve(dir)
+	return damage.Absolve(dir) // remove the file that marks the directory as damaged
 }
 
 // openDataDir returns the identity and the snapshots of a directory that must belong to the node.

@@ -8,15 +8,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Lenders is the client with which a damaged node fetches a snapshot from the other nodes. An error means that the called node
-// cannot help now, unless the error is [Final]. Each call returns at the latest when ctx ends.
+// Lenders is the client with which a damaged node fetches a snapshot from the other nodes. Each of them has a [Lender], which
+// serves a copy of its state. An error means that the called node cannot help now, unless the error is [Final]. Each call
+// returns at the latest when ctx ends.
 type Lenders interface {
 	// LogEnd returns the last index of the log of the node at addr. That node must be the leader, and a majority must
 	// have confirmed this after the request.
 	LogEnd(ctx context.Context, addr raft.ServerAddress) (uint64, error)
-	// OpenCopy asks the node at addr for a copy of its state for the node to. The state must include the entry
-	// atLeast.
-	OpenCopy(ctx context.Context, addr raft.ServerAddress, to string, atLeast uint64) (Copy, error)
+	// OpenCopy asks the node at addr for a copy of its state. borrower is the id of the damaged node. The state must include
+	// the log entry with the index atLeast.
+	OpenCopy(ctx context.Context, addr raft.ServerAddress, borrower string, atLeast uint64) (Copy, error)
 	// ReadCopy returns the piece at offset of an open copy, or an empty one at its end. Pieces are read in order.
 	ReadCopy(ctx context.Context, addr raft.ServerAddress, id uint64, offset int64) (Piece, error)
 }

@@ -69,7 +69,8 @@ func (s *Store) Verify(m *Meta) error {
 	return file.Close()
 }
 
-// receivedSnapshot tells [Store.Restored] which snapshot it was.
+// receivedSnapshot is the open file of a received snapshot. Raft passes it on to the restore, and [Store.Restored] finds the id
+// in it.
 type receivedSnapshot struct {
 	*os.File
 	id string
@@ -146,7 +147,7 @@ func (s *Store) restored(id string, index uint64) error {
 	if err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)
 	}
-	s.latest.Store(max(s.latest.Load(), m.Index))
+	s.latest.Store(max(s.latest.Load(), m.Index)) // the newest snapshot that the state includes
 	m.Kind, m.Restored, m.Size, m.CRC = Marker, index, 0, 0
 	if err := durable.WriteFile(filepath.Join(path, "meta"), m.encode()); err != nil {
 		return fmt.Errorf("snapshot %s: %w", id, err)

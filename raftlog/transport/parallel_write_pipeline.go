@@ -11,7 +11,8 @@ import (
 //
 //   - It sends the entries of each write at once, and sends new commit indexes.
 //   - It drops Raft's later message with the same entries.
-//   - It keeps the follower's response from Raft until the leader's own write is durable.
+//   - It holds the follower's response back until the leader's own write is durable. So Raft sees the same order as without
+//     this pipeline: first its own write, then the response.
 type earlyPipeline struct {
 	inner     raft.AppendPipeline
 	early     *Early
@@ -40,7 +41,7 @@ func (p *earlyPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raf
 	if p.broken != nil || len(args.Entries) > 0 && lastIndex(args) <= p.next.PrevLogEntry {
 		return nil, p.broken
 	}
-	p.raiseCommit(args) // the announcement may have come while Raft prepared the message
+	p.raiseCommit(args) // [Early.Announce] may have got a newer commit index while Raft prepared the message
 	return p.send(args, resp)
 }
 

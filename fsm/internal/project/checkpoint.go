@@ -21,8 +21,9 @@ type checkpoints struct {
 	written prometheus.Counter
 }
 
-// offer asks the flusher to write the fold's state. If the flusher is busy, no checkpoint is written, and the next reader
-// that comes this far tries again. A run that is only in the archive gets no checkpoints, because nothing would drop them.
+// offer asks the flusher, the goroutine that writes the state to disk, to write the fold's state. If the flusher is busy, no
+// checkpoint is written, and the next reader that comes this far tries again. A run that is only in the archive gets no
+// checkpoints, because nothing would drop them.
 func (c *checkpoints) offer(s *state.RunRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
 	// The read has a pointer into the archive only if this node has no copy of the run.
 	if s.Pointer != nil {

@@ -13,8 +13,10 @@ import (
 
 // A failed run can usually be retried only until its thread continues with a later run. A forced retry may pass (bypass) later
 // runs that have done nothing. Apply cannot check this, because it reads no events of ended runs. So the node that proposes the
-// retry checks the later runs, and names them in the command. They have ended, so the result stays true. The chain is the failed
-// run with the failed runs that it has retried, the oldest first.
+// retry checks the later runs, and names them in the command. They have ended, so the result stays true.
+//
+// The "chain" is the failed run with the failed runs that it has retried, the oldest first. The "note" has the options of the
+// retry. A deferred child is a child run that a step creates in advance, and that starts only when its parent ends.
 
 // checkPassing refuses a retry of the chain that cannot pass the later runs.
 func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
@@ -44,6 +46,7 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	}
 	defer s.Close()
 	r := earlierRun(s.Run)
+	// Lend the open run to log, so that earlier.IsIdle can read its events.
 	log.reads[r] = s
 	defer delete(log.reads, r)
 	if idle, err = earlier.IsIdle(log, r); !idle || err != nil {
@@ -72,6 +75,7 @@ func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, n
 	if first.Answers > 0 || slices.ContainsFunc(chain, hasCalled) {
 		steps = append(unfinished, steps...)
 	}
+	// calls[i] is the id that the child call of steps[i] has, if that step has made one. The child's thread follows from it.
 	calls, err := rd.callsOf(log, chain[0], steps)
 	for i, call := range calls {
 		var gone bool
@@ -85,7 +89,8 @@ func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, n
 	return "", err
 }
 
-// isChildGone is stepWithoutChild for one possible child. The caller must hold the state's lock.
+// isChildGone is stepWithoutChild for one possible child. The caller must hold the state's lock. A child run has the same id as
+// its thread, so the function converts between the two types.
 func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
 	// Each retry defers the children of its failed run again, under a new id. Follow these copies to the newest one.
 	for _, retry := range chain[1:] {

@@ -19,8 +19,9 @@ import (
 // viewInterrupt fills v with an interrupt and its decision, which it reads from their events. If an event is only in the
 // archive, its values reach v later: see [ThreadSnapshot.want].
 //
-// In i, Asked and AskedBy are the id and the stream id of the interrupted run, and AskedAt is the offset of the event with the
-// interrupt. Answerer, Answered and AnswerAt are the same for the run that has resumed it.
+// In i, Asked is the id of the interrupted run, AskedBy is its internal id ([stored.StreamID]), which is never reused, and
+// AskedAt is the offset of the event with the interrupt. Answerer, Answered and AnswerAt are the same for the run that has
+// resumed it.
 func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
 	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
 	if err := readInterruptText(ctx, t, i, v); err != nil || i.Status == event.InterruptPending {
@@ -43,7 +44,7 @@ func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interru
 	key := state.InterruptTextKey{Run: i.AskedBy, Offset: i.AskedAt, ID: i.ID, Losses: t.head.Losses()}
 	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
 		show(cached.Raw)
-		return memory.Keep(ctx, len(cached.Raw))
+		return memory.Keep(ctx, len(cached.Raw)) // the text counts toward the request's memory budget
 	}
 	return t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
 		show(element(raw, "outcome.interrupts", "id", i.ID))

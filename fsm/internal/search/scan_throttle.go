@@ -9,7 +9,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// throttle limits the processor time of its scans together, so that writes and tails stay fast.
+// throttle limits the processor time of its scans together, so that writes and tails stay fast. A scan is a long pass over
+// stored data, by a search request or by the indexer.
 //
 // A scan rests after each slice of work, so that it uses only its part of the allowed time. It never waits for another
 // scan. Scans may use a quarter of the processors, and at least one. They may use less while the node applies entries.
@@ -44,9 +45,9 @@ type pace struct {
 }
 
 // begin begins a scan. The caller ends it.
-func (p *throttle) begin() *pace {
-	p.scans.Add(1)
-	return &pace{throttle: p, began: time.Now(), applied: p.applied()}
+func (t *throttle) begin() *pace {
+	t.scans.Add(1)
+	return &pace{throttle: t, began: time.Now(), applied: t.applied()}
 }
 
 func (p *pace) end() {

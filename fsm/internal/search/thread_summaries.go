@@ -11,8 +11,11 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// threadSums has for each thread its sum, which is the summary of its first runs that have all ended. The summary of the whole
-// thread continues from there. New sums wait in memory until the indexer stores them together. It can be called from any
+// A list of threads can show a summary of each thread, such as its title. To compute it, a reader must go through all runs of
+// the thread. Ended runs do not change, so the summary up to the first open run is cached. This cached part is the thread's "sum"
+// ([stored.ThreadSum]), and the next reader continues from it.
+
+// threadSums is the cache of these sums. New sums wait in memory until the indexer stores them together. It can be used from any
 // goroutine.
 type threadSums struct {
 	state *state.State
@@ -24,7 +27,7 @@ type threadSums struct {
 // maxWaitingSums limits the sums in memory. If one is dropped, a later reader computes it again.
 const maxWaitingSums = 2 * index.MaxRows
 
-// get returns the sum of a thread. It has no runs if none is known that fits the thread's head.
+// get returns the sum of a thread. If none is known, or the known one is outdated, the result covers no runs.
 func (t *threadSums) get(id event.ThreadID, head *stored.ThreadHead) (stored.ThreadSum, error) {
 	t.mu.Lock()
 	sum, waits := t.waiting[id]
@@ -33,7 +36,8 @@ func (t *threadSums) get(id event.ThreadID, head *stored.ThreadHead) (stored.Thr
 	if !waits {
 		err = t.state.ViewStored(func(v *stored.View) error { sum = stored.GetThreadSum(v.Txn, id, index.Version); return nil })
 	}
-	// A run of the thread was deleted since the sum was computed. Begin with an empty sum for the current count of deletions.
+	// A run of the thread was deleted since the sum was computed, so begin with an empty sum. Losses is a number that changes
+	// with each such deletion.
 	if !sum.Fits(head) {
 		sum = stored.ThreadSum{Deleted: head.Losses()}
 	}
@@ -54,8 +58,8 @@ func (t *threadSums) put(id event.ThreadID, sum stored.ThreadSum) {
 // sumsAtOnce is how many sums one task of the flusher writes.
 const sumsAtOnce = 256
 
-// store writes the waiting sums.
-func (t *threadSums) store(ctx context.Context, todo state.Tasks) error {
+// store writes the waiting sums. It gives each batch as a task to the flusher, the goroutine that writes the state to disk.
+func (t *threadSums) store(ctx context.Context, flusher state.Tasks) error {
 	for range maxWaitingSums / sumsAtOnce {
 		sums := t.some()
 		if len(sums) == 0 {
@@ -65,7 +69,7 @@ func (t *threadSums) store(ctx context.Context, todo state.Tasks) error {
 		if err := t.state.Locked(func() error { st = t.state.Store; return nil }); err != nil {
 			return err
 		}
-		if err := todo.Await(ctx, st, func() error { return t.write(st, maps.Clone(sums)) }); err != nil {
+		if err := flusher.Await(ctx, st, func() error { return t.write(st, maps.Clone(sums)) }); err != nil {
 			return err
 		}
 		// A sum that a reader has changed during the write stays, to be written later.
@@ -104,7 +108,7 @@ func (t *threadSums) write(st *stored.Store, sums map[event.ThreadID]stored.Thre
 			delete(sums, id)
 		}
 	}
-	defer t.state.RenewView()
+	defer t.state.RenewView() // readers see the new sums only in a new view of Badger
 	return st.PutThreadSums(sums, index.Version)
 }
 

@@ -33,6 +33,8 @@ func (l *threadLookup) FindHead(fp stored.Fingerprint) (stored.ThreadHead, error
 		return stored.ThreadHead{}, nil
 	}
 	var t stored.ThreadHead
+	// fetch runs the first function to read Badger, and the second one to cache the result. For a reader, it only returns a
+	// [cacheMiss] with both functions.
 	err := l.fetch(func(txn *badger.Txn) (err error) {
 		t, err = stored.FindThreadHead(txn, fp, names)
 		return err
@@ -71,9 +73,9 @@ func (l *threadLookup) FindPosition(at stored.Place) (p stored.Placed, err error
 	return p, err
 }
 
-// InterruptsOf returns all interrupts that a thread stores, by the hash of their ids. It checks their number against
-// the thread's count. Only the FSM goroutine can call it. A caller that changes the result must also change the
-// overlay.
+// InterruptsOf returns all interrupts that a thread stores, by the hash of their ids. To detect damage, it compares them with
+// the count and the checksum in the thread's head. Only the FSM goroutine can call it. The result is the cached map itself, so
+// a caller that changes it must also change the overlay.
 func (l *threadLookup) InterruptsOf(t *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
 	if all, ok := l.Cache.interrupts.Get(id); ok {
 		return all, nil
@@ -133,7 +135,8 @@ func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead,
 	return read, deleted, err
 }
 
-// CompareInterrupts puts the newest run first, and keeps the order in which one run has raised its interrupts.
+// CompareInterrupts puts the newest run first, and keeps the order in which one run has raised its interrupts. AskedBy is the
+// [stored.StreamID] of the interrupted run, and these ids sort in the order of creation.
 func CompareInterrupts(a, b *stored.Interrupt) int {
 	return cmp.Or(slices.Compare(b.AskedBy[:], a.AskedBy[:]), cmp.Compare(a.Index, b.Index))
 }

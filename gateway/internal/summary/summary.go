@@ -13,7 +13,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// Query has the parameters of a request for the short conversation.
+// Query has the parameters with which a request asks for the "short conversation": the one in which the newest summary replaces
+// the older messages. An agent writes such a summary when its chat gets too long for the model.
 type Query struct {
 	Wanted bool                     // the request has summarized=true
 	Limits projection.SummaryLimits // the size above which a new summary is due, and how much stays unsummarized then
@@ -41,7 +42,8 @@ func QueryOf(q *request.Query) Query {
 	return s
 }
 
-// CheckLevel rejects the request while another node would ignore its parameters, and return all messages.
+// CheckLevel rejects a request with summarized=true while the cluster can have older nodes. Such a node would ignore the
+// parameter and return all messages.
 func (s Query) CheckLevel(ctx context.Context, state *replica.State) error {
 	if !s.Wanted {
 		return nil
@@ -52,14 +54,17 @@ func (s Query) CheckLevel(ctx context.Context, state *replica.State) error {
 	return raftlog.ErrUpgrading
 }
 
-// Of returns the conversation that the request wants: the whole branch, or the one in which the newest summary replaces the
-// messages that it covers. The parameter weighed says that the branch's last run began at [event.LevelConversations] or later,
-// and so gets the newer rules. An older run keeps its rules, because the names of its steps depend on its prompt.
-func (s Query) Of(branch projection.ThreadFold, weighed bool) projection.ShortConversation {
+// Of returns the conversation that the request wants: the whole branch, or the short conversation. A branch is a run with its
+// chain of parents, and its first fold must be the transcript.
+//
+// [event.LevelConversations] has changed which reasoning stays and how characters count: see [projection.SummarizedBranch].
+// newerRules says that the branch's last run began at that level or later. An older run keeps its rules, because the names of
+// its steps depend on its prompt.
+func (s Query) Of(branch projection.ThreadFold, newerRules bool) projection.ShortConversation {
 	switch {
 	case !s.Wanted:
 		return projection.ShortConversation{Transcript: branch.Folds[0]}
-	case weighed:
+	case newerRules:
 		return projection.SummarizedBranch(branch)
 	}
 	return projection.Summarized(branch.Folds[0])
@@ -70,13 +75,13 @@ type Log interface {
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 }
 
-// End returns the offset after the summary with the id At, or end if At is empty. A host names the summary by its id,
-// because it stores the summary together with the result of its step. So that result cannot contain the offset.
+// End returns the offset after the summary with the id At, or end if At is empty. A host names the summary by its id, because
+// it does not know the offset in time: it appends the summary together with the result of the step that has made it.
 func (s Query) End(ctx context.Context, log Log, run event.RunID, end event.Offset) (event.Offset, error) {
 	if s.At == "" {
 		return end, nil
 	}
-	for from := event.Offset(1); from < end; { // the first event has the input, with its attachments
+	for from := event.Offset(1); from < end; { // skip event 0, whose input can have large attachments
 		page, err := log.Records(ctx, run, from, event.MaxBatchEvents, memory.SmallBytes)
 		if err != nil {
 			return 0, err

@@ -15,7 +15,8 @@ import (
 )
 
 // archiveCmd puts the load of [sustainedCmd] on two new clusters, one after the other. The second one has an archive
-// in a directory. Its nodes keep no copies, so they also check and drop as many runs as a cluster does after its first day.
+// in a directory. By default, a node keeps its own copy of an archived run for a day, and then checks and drops it. Here that
+// time is 0, so that the measurement includes this work.
 type archiveCmd struct{ sustainedCmd }
 
 // archivePoint is the JSON of the measurement.
@@ -50,7 +51,7 @@ func (c *archiveCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return nil
 }
 
-// measureCluster measures one cluster, and removes its data.
+// measureCluster measures one cluster, with an archive if on is true. Then it removes the cluster's data.
 func (c *archiveCmd) measureCluster(ctx context.Context, t *cli.Terminal, on bool) (p sustainedPoint, status event.ArchiveStatus, err error) {
 	if c.Data != "" {
 		if err := os.MkdirAll(c.Data, 0o700); err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// queueCmd measures claims before and after a backlog of their own agent is created. Each backlog gets a new cluster.
+// queueCmd is `runlog bench queue`. It shows whether a claim, a host's request for a run, gets more expensive if many runs wait
+// for the same agent. It measures claims before and after it creates such a backlog. Each kind of backlog gets a new cluster.
 type queueCmd struct {
 	Runs     int           `help:"Runs in the backlog." default:"100000"`
 	Tenants  int           `help:"Tenants of the backlog." default:"10000"`
@@ -32,7 +33,8 @@ func (c *queueCmd) Validate() error {
 type queuePoint struct {
 	Tenants int  `json:"tenants"`
 	Limits  bool `json:"limitKeyForEachRun"`
-	// The claims of WithPrefix can get no run of the backlog, although they are for one of its tenants.
+	// Any is for hosts that accept every run. WithPrefix is for hosts that accept only the threads "tenant-0:chat/…". That
+	// tenant has runs in the backlog, but in other threads, so these claims must pass over them.
 	Any        claimCost `json:"any"`
 	WithPrefix claimCost `json:"withPrefix"`
 	// Place says how many slots must become free until another tenant's run gets one, if the backlog has all slots. It is only
@@ -42,8 +44,8 @@ type queuePoint struct {
 
 // claimCost is the leader's CPU time for a claim and the release of its run.
 type claimCost struct {
-	Empty  time.Duration `json:"emptyNs"`
-	Beside time.Duration `json:"besideNs"`
+	Empty  time.Duration `json:"emptyNs"`  // before the backlog exists
+	Beside time.Duration `json:"besideNs"` // with the backlog
 }
 
 func (c claimCost) cells() string {
@@ -79,35 +81,36 @@ func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) 
 		return err
 	}
 	defer func() { err = cmp.Or(err, context.Cause(ctx), cluster.Stop()) }()
-	r, m, err := meterOf(ctx, cluster.Nodes)
+	nodeRoles, cpuMeter, err := meterOf(ctx, cluster.Nodes)
 	if err != nil {
 		return err
 	}
-	hosts, err := newClaimingHosts(ctx, r.leader)
+	hosts, err := newClaimingHosts(ctx, nodeRoles.leader)
 	if err != nil {
 		return err
 	}
-	chats := hosts
-	chats.prefix = "tenant-0:chat/"
-	if err := chats.createRuns(ctx, c.Hosts); err != nil {
+	chatHosts := hosts
+	chatHosts.prefix = "tenant-0:chat/"
+	if err := chatHosts.createRuns(ctx, c.Hosts); err != nil {
 		return err
 	}
+	// cost measures the leader's CPU time for each claim. It reports a failure in err, and does nothing after one.
 	cost := func(h claimingHosts) time.Duration {
 		var perSecond float64
 		if err != nil {
 			return 0
 		}
-		cores := m.during("", func() { perSecond, err = h.claimsPerSecond(ctx, c.Hosts, c.Duration) }).LeaderCPU
+		cores := cpuMeter.during("", func() { perSecond, err = h.claimsPerSecond(ctx, c.Hosts, c.Duration) }).LeaderCPU
 		return time.Duration(cores / max(perSecond, 1) * float64(time.Second))
 	}
-	if p.Any.Empty, p.WithPrefix.Empty = cost(hosts), cost(chats); err != nil {
+	if p.Any.Empty, p.WithPrefix.Empty = cost(hosts), cost(chatHosts); err != nil {
 		return err
 	}
-	if err := (backlog{count: c.Runs, fields: p.fields}).create(ctx, r.leader); err != nil {
+	if err := (backlog{count: c.Runs, fields: p.fields}).create(ctx, nodeRoles.leader); err != nil {
 		return err
 	}
-	sleep.For(ctx, 2*c.Duration) // the nodes write what is in memory
-	if p.Any.Beside, p.WithPrefix.Beside = cost(hosts), cost(chats); err == nil && p.Tenants == 1 {
+	sleep.For(ctx, 2*c.Duration) // let the nodes flush the backlog, so that this work is not measured
+	if p.Any.Beside, p.WithPrefix.Beside = cost(hosts), cost(chatHosts); err == nil && p.Tenants == 1 {
 		p.Place, err = hosts.slotOfAnotherTenant(ctx, c.Hosts)
 	}
 	return err
@@ -122,8 +125,8 @@ func (p *queuePoint) fields(i int) string {
 	return fields
 }
 
-// slotOfAnotherTenant fills a host, and creates a run of a new tenant. Then it ends one run after the other, and returns after
-// how many the host gets the new run.
+// slotOfAnotherTenant measures fairness. It fills all slots of a host with runs of the backlog, and creates a run of a new
+// tenant. Then it repeatedly ends a run and claims the next. It returns the number of the claim that gets the new tenant's run.
 func (h claimingHosts) slotOfAnotherTenant(ctx context.Context, slots int) (int, error) {
 	running, err := h.client.Claim(ctx, client.Claim{Holder: "full", Max: min(slots, event.MaxClaimedRuns)})
 	if err != nil {

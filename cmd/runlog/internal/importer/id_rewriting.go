@@ -23,7 +23,7 @@ import (
 // MaxPrefixBytes is the limit for the prefix of ids.
 const MaxPrefixBytes = 128
 
-// suffixBytes is the room for what makes a run id unique.
+// suffixBytes is the room for the suffix that a run id gets if it is taken.
 const suffixBytes = len("-12345678-123")
 
 // usableID puts the prefix before a recorded id. If the result is not a valid id or leaves no room for a suffix, it
@@ -77,7 +77,7 @@ type ids struct {
 }
 
 // writeInto returns an event, or the input in it, with these ids instead of the recorded ones. All other bytes stay.
-func (n ids) writeInto(object []byte) []byte {
+func (newIDs ids) writeInto(object []byte) []byte {
 	var out []byte
 	from := 0
 	fields := scan.Members(object)
@@ -86,13 +86,13 @@ func (n ids) writeInto(object []byte) []byte {
 		value := v
 		switch string(scan.Text(name)) {
 		case "runId", "run_id":
-			id = string(n.run)
+			id = string(newIDs.run)
 		case "threadId", "thread_id":
-			id = string(n.thread)
+			id = string(newIDs.thread)
 		case "parentRunId", "parent_run_id":
-			id = string(n.parent)
+			id = string(newIDs.parent)
 		case "input":
-			value = n.writeInto(v)
+			value = newIDs.writeInto(v)
 		}
 		if old := idText(v); id != "" && old != "" && old != id {
 			value, _ = rawjson.Marshal(id) // a string can always be encoded
@@ -105,12 +105,12 @@ func (n ids) writeInto(object []byte) []byte {
 }
 
 // eventsAs returns the events of a recording for a run with these ids.
-func (r *recording) eventsAs(n ids) []event.Event {
+func (r *recording) eventsAs(newIDs ids) []event.Event {
 	events := make([]event.Event, len(r.events))
 	for i, e := range r.events {
 		events[i] = e.Event
 		if e.Header.Type == event.TypeRunStarted || isEnd(e) {
-			events[i].Raw = n.writeInto(e.Raw)
+			events[i].Raw = newIDs.writeInto(e.Raw)
 		}
 	}
 	return events
@@ -129,8 +129,8 @@ func withoutDecisions(raw []byte) []byte {
 	return raw
 }
 
-// withoutInterruptedRuns returns an event whose decisions have [event.AskedByKey] under another name. That key names the interrupted run,
-// which can have got another id in the import.
+// withoutInterruptedRuns returns an event whose decisions no longer name the interrupted run, because the import can have given
+// that run another id. A decision names it in the field [event.AskedByKey]. The field is renamed, so that the cluster ignores it.
 func withoutInterruptedRuns(raw []byte) []byte {
 	resume := field(field(raw, "input"), "resume")
 	if resume == nil {
