@@ -8,8 +8,11 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
-// writeOrigin copies the origin of the cluster from this node's directory to the folder, until it succeeds or ctx ends. So an
-// operator can tell a restored copy from its original. A node that joined later does not know the origin.
+// writeOrigin stores in the bucket where this cluster has come from, so that an operator can tell a restored copy from its
+// original. The origin names the old cluster, and the last log entry that both have. writeOrigin copies it from this node's data
+// directory to the cluster's folder in the bucket. It tries until that succeeds, or until ctx ends with the leader's [session].
+//
+// It does nothing if the cluster was not restored, or if this node joined later and so does not know the origin.
 func (s *session) writeOrigin(ctx context.Context) {
 	origin := datadir.ReadOrigin(s.Dir, s.cluster)
 	if origin == nil {
@@ -20,6 +23,7 @@ func (s *session) writeOrigin(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		sleep.For(ctx, time.Until(retry.After(err))) // other requests report a bucket that does not work
+		// The error is not logged, because the session's other requests report a bucket that does not work.
+		sleep.For(ctx, time.Until(retry.After(err)))
 	}
 }

@@ -53,6 +53,7 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 		return nil, &failure{err: silentOr(ctx, err), ambiguous: connections > 0}
 	}
 	defer resp.Body.Close()
+	// From here on, each arrival of data restarts the watchdog, with the time s.attempt.
 	resp.Body = watchedBody{&watched{r: resp.Body, timer: watchdog, d: s.attempt}, resp.Body}
 	// net/http itself retries a request with an Idempotency-Key when a connection ends.
 	resent := connections > 1 && r.header.Get("Idempotency-Key") != ""
@@ -78,8 +79,8 @@ func (s *servers) readResponse(ctx context.Context, r *call, resp *http.Response
 	return &response{status: resp.StatusCode, header: resp.Header, body: body, repeated: resent}, nil
 }
 
-// tryFirstAttempt makes the first attempt of a call in a special way, if the call has one. It returns nothing if there was no
-// such attempt.
+// tryFirstAttempt sends the first attempt of an append through an open append stream, instead of a request of its own. n is the
+// number of earlier attempts. Both results are nil if it has sent nothing.
 func (s *servers) tryFirstAttempt(ctx context.Context, n int, r *call, timeout time.Duration) (*response, *failure) {
 	if n > 0 || r.firstAttempt == nil {
 		return nil, nil
@@ -101,7 +102,7 @@ func transferTime(size int) time.Duration { return time.Duration(size) * time.Se
 // recordResponse records a response, whose error can be nil. One response of runlog shows that the address is right.
 func (s *servers) recordResponse(err error) {
 	if err == nil {
-		s.successes.extend()
+		s.successes.extend() // for how long nodes have kept responding with success
 	}
 	if !s.reached.Load() && asProxyResponse(err) == nil {
 		s.reached.Store(true)
@@ -109,7 +110,7 @@ func (s *servers) recordResponse(err error) {
 }
 
 // announceTimeout tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
-// in time. The header has whole seconds.
+// in time. The header has whole seconds. They are rounded down, except that 4.95 s or more still counts as 5.
 func announceTimeout(req *http.Request, timeout time.Duration) {
 	if timeout >= time.Second {
 		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(timeout.Round(time.Second/10)/time.Second)))
@@ -133,6 +134,7 @@ type watchedBody struct {
 // request builds the HTTP request for one attempt of a call at a server.
 func (s *servers) request(ctx context.Context, server uint32, r *call) (*http.Request, error) {
 	u := s.all[server].String() + r.path
+	// Reads get the token of this client's newest write as a further parameter, so that they see that write.
 	if q := s.ownWrites.query(r); len(q) > 0 {
 		u += "?" + q.Encode()
 	}

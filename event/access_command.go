@@ -41,7 +41,8 @@ type OwnedSubscribe struct {
 	Owner KeyID
 }
 
-// Kind returns the command's number.
+// Kind returns the command's number. A grant can fix values of the runs that its key creates, such as their agent. Older nodes do
+// not know these fields, so such a key has a kind of its own, and one that fixes the priority has another.
 func (c *CreateKey) Kind() Kind {
 	switch LevelOfGrants(c.Grants) {
 	case LevelJobs:
@@ -72,7 +73,8 @@ func (c *OwnedSubscribe) Kind() Kind {
 // encode writes one of these kinds:
 //
 //   - CreateKey: id; name; grants; creator; public half, 32 bytes; expires at flag [varint]
-//   - CreateFixingKey, CreateJobKey: as CreateKey, if a grant has runs, or a priority in them
+//   - CreateFixingKey, CreateJobKey: as CreateKey. The first is for a grant that fixes values of runs, the second if these
+//     include the priority
 func (c *CreateKey) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = encoding.AppendBytes(dst, c.Name)
@@ -112,7 +114,7 @@ func decodeForgetKeys(*wireDecoder) Command { return ForgetKeys{} }
 // encode writes one of these kinds:
 //
 //   - OwnedSubscribe: key, then as Subscribe
-//   - OwnedSubscribeReady: as OwnedSubscribe, with that configuration
+//   - OwnedSubscribeReady: as OwnedSubscribe, with a configuration that watches ready runs
 func (c *OwnedSubscribe) encode(dst []byte) []byte {
 	return c.Subscribe.encode(encoding.AppendBytes(dst, c.Owner))
 }

@@ -9,6 +9,9 @@ import (
 
 // This file has the binary frame of a command (kind, length, body), and the bodies of the commands in command.go.
 // docs/internals/storage.md explains the notation of the layouts.
+//
+// One type of command can have several kinds. A stored layout never changes, so new fields come with a new kind, and the
+// command's method Kind chooses by the fields that are in use.
 
 // encodable is implemented by every [Command]. encode appends the command's body.
 type encodable interface{ encode(dst []byte) []byte }
@@ -123,7 +126,7 @@ func decodeAppend(w *wireDecoder) Command {
 	if a.Producer = w.producer(); a.Producer != nil {
 		a.BodyHash = w.Uint64()
 	}
-	n := w.Count(3)
+	n := w.Count(3) // an event has at least 3 bytes, so a damaged count cannot allocate much
 	a.Events = make([]Event, n)
 	for i := range a.Events {
 		w.event(&a.Events[i])

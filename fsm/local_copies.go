@@ -34,9 +34,9 @@ const (
 	maxUnreadablePacks = 8
 )
 
-// DropLocalCopies drops the segments, used ids and checkpoints of the runs in each pack whose last run ended at least
-// keep-local before now. First it reads the whole pack and checks it. It keeps the copies of damaged packs, and returns
-// these packs. It does nothing while the archive is off.
+// DropLocalCopies drops what this node stores of the runs in each pack whose last run ended at least keep-local before now: their
+// segments of events, the ids that the events have used, and the checkpoints of their projections. First it reads the whole pack
+// and checks it. It keeps the copies of damaged packs, and returns these packs. It does nothing while the archive is off.
 //
 // A pack that cannot be read now does not hold up the others. The error is then that of the first such pack. After several
 // of them, the call ends, and the next call begins behind them.
@@ -74,7 +74,7 @@ func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damag
 }
 
 // nextDue returns the first pack after last whose copies are due, or nil. It reads the setting each time, so that a
-// change takes effect at once.
+// change takes effect at once. A negative KeepLocalMs means that copies stay for ever.
 func (c *LocalCopies) nextDue(ctx context.Context, last *Pack, now time.Time) (*Pack, error) {
 	a := c.machine.Archive()
 	if !a.Enabled || a.KeepLocalMs < 0 || ctx.Err() != nil {
@@ -115,17 +115,17 @@ func (c *LocalCopies) NextDrop(ctx context.Context, now time.Time) (time.Time, e
 func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) error {
 	var st *stored.Store
 	var runs []stored.StreamID
-	copies := false
+	hasCopies := false
 	err := c.machine.viewFlushed(ctx, func(v *stored.View) error {
 		st = v.Store
 		return stored.PackMembers(v.Txn, due.ID, func(sid stored.StreamID, _ *stored.Pointer) (err error) {
-			if runs = append(runs, sid); !copies {
-				copies, err = stored.HasCopy(v.Txn, sid)
+			if runs = append(runs, sid); !hasCopies {
+				hasCopies, err = stored.HasCopy(v.Txn, sid)
 			}
 			return err
 		})
 	})
-	if err == nil && copies {
+	if err == nil && hasCopies {
 		err = c.check(ctx, due.ID, now)
 	}
 	slices.SortFunc(runs, func(a, b stored.StreamID) int { return bytes.Compare(a[:], b[:]) })
@@ -135,7 +135,8 @@ func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) er
 	if err != nil {
 		return err
 	}
-	// The last step removes the key that lists the pack among those with local copies.
+	// The last step removes the key that lists the pack among those with local copies. Tasks.Await lets the flusher do that. The
+	// view is renewed, because Badger keeps removed data while an older view is open.
 	return c.machine.state.Tasks.Await(ctx, st, func() error {
 		defer c.machine.metrics.dropped.Inc()
 		defer c.machine.state.RenewView()

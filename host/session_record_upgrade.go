@@ -10,14 +10,19 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Older sessions have their record as plain metadata, in which readers can see its secrets (session_record_legacy.go). This file
-// gives such a session a key and encrypts its record: when a host first reads it, and for all sessions when a host starts.
+// A session's record has what a host needs to open the session again, including secrets. Normally it is encrypted ("sealed") with
+// the session's key. That key is in the session's origin: a step record that also has the first version of the record. Readers of
+// the thread do not get the content of step records.
+//
+// Older sessions have no origin, and their record is plain metadata of their first run, which readers can see
+// (session_record_legacy.go). This file upgrades such a session: it writes an origin and encrypts the record. That happens when a
+// host first reads the session, and for all sessions when a host starts.
 
 // upgradePause is the time between two attempts to upgrade the sessions.
 const upgradePause = 10 * time.Second
 
-// upgradeSessions gives all sessions of the agent a key, also those that nobody uses any more. It waits for the upgrade of the
-// cluster.
+// upgradeSessions upgrades all sessions of the agent, also those that nobody uses any more. It tries until that succeeds. While
+// the cluster has older nodes, each attempt fails with client.ErrUpgradePending, which is expected and not logged.
 func (h *Host) upgradeSessions() {
 	for {
 		err := h.upgradeAll()
@@ -33,6 +38,7 @@ func (h *Host) upgradeSessions() {
 	}
 }
 
+// upgradeAll tries once to upgrade each session with a plain record. One that fails does not hold up the others.
 func (h *Host) upgradeAll() (failed error) {
 	for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Prefix: h.sessions.prefix, Limit: event.MaxRunLimit}) {
 		if err != nil {
@@ -42,6 +48,7 @@ func (h *Host) upgradeAll() (failed error) {
 		if !h.sessions.ours(run.ThreadID) || !hasPlainRecord(run, m) {
 			continue
 		}
+		// originOf upgrades the session as a side effect.
 		_, err := h.records.originOf(h.ctx, run.ThreadID, m)
 		if errors.Is(err, client.ErrUpgradePending) {
 			return err
@@ -60,8 +67,8 @@ func hasPlainRecord(run event.Run, m metadata) bool {
 	return isFirstRun && run.Tail == plainTail && m.Sealed == nil && m.Params != nil
 }
 
-// originOf returns a session's origin. A session with a plain record gets one in another run, <thread>.key, because its first
-// run has ended. Then the secrets are removed from the metadata.
+// originOf returns a session's origin, and upgrades the session if it has none. The new origin goes into another run,
+// <thread>.key, because the session's first run has ended. Then the secrets are removed from the metadata.
 func (r *records) originOf(ctx context.Context, thread event.ThreadID, m metadata) (*origin, error) {
 	o, err := r.originIn(ctx, recordRun(thread))
 	if o != nil || err != nil {
@@ -96,12 +103,15 @@ func encryptionPatch(o *origin, m metadata) map[string]any {
 			params[name] = nil
 		}
 	}
+	// As in publicParams, the list of MCP servers stays, but is empty.
 	params["mcpServers"] = []any{}
 	first := o.First
 	first.Params = nil // the origin has them
+	// choices are the session's settings, such as its mode. They are in the encrypted record from now on.
 	return map[string]any{"params": params, "choices": nil, "sealed": o.Key.seal(first)}
 }
 
+// addOrigin creates the run <thread>.key, with a new key and the session's plain record as its origin.
 func (r *records) addOrigin(ctx context.Context, thread event.ThreadID, m metadata) error {
 	first, err := r.plain(ctx, thread, m)
 	if err != nil {

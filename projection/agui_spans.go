@@ -25,7 +25,7 @@ const (
 // spanKey identifies a span in its run.
 type spanKey struct {
 	kind  spanKind
-	owner string // of a step: key of its subagentRunId
+	owner string // only for a step: its subagentRunId, because subagents can have steps with the same name
 	id    string
 }
 
@@ -36,7 +36,8 @@ type span struct {
 	end   string // for a finished subagent: the event that ended it; its id stays used
 }
 
-// spans contains what the client's verifier regards as open. Chunk streams are not here, but in [chunkStreams].
+// spans contains what AG-UI's client regards as open. Its verifier rejects events that do not fit these spans. The messages and
+// calls that *_CHUNK events open are not here, but in [chunkStreams].
 type spans struct {
 	open  map[spanKey]*span
 	seq   uint64 // of the next span
@@ -101,7 +102,7 @@ func (s *spans) start(f *eventFields, key spanKey) {
 		b = appendField(b, sf.name, string(f.get(sf.n)))
 	}
 	if existing != nil { // a call that is started again can have another name
-		s.bytes += len(b) + 1 - len(existing.start)
+		s.bytes += len(b) + 1 - len(existing.start) // 1 is for the closing brace
 		existing.start = string(append(b, '}'))
 		return
 	}
@@ -114,6 +115,7 @@ func (s *spans) put(key spanKey, sp *span) {
 	s.bytes += sp.size(key)
 }
 
+// size estimates the serialised size of a span: its texts, and 8 bytes for the rest.
 func (sp *span) size(key spanKey) int {
 	return len(key.id) + len(key.owner) + len(sp.start) + len(sp.end) + 8
 }

@@ -14,6 +14,9 @@ import (
 // A new run can need the earlier conversation of its thread, which can be too long for a model. An envelope is that
 // conversation, shortened to a limit and written in one of several formats. It keeps or omits whole groups: a [messageGroup] is
 // one message, followed by the results of its tool calls. This file has the entry points, and writes the formats "agui" and "text".
+//
+// A prompt ([Packing.ForPrompt]) is a conversation that is packed for the next call of a model. It shares the types [Packing] and
+// [Rehydration] with envelopes, and some of their fields are only for prompts.
 
 // EnvelopeFormat is the format of an envelope.
 type EnvelopeFormat string
@@ -55,8 +58,9 @@ type Rehydration struct {
 	// reasoning, activities and untrusted messages. The envelope includes reasoning only if a provider signed it,
 	// together with the message that follows it.
 	Kept, Omitted int
-	// WithoutThinking says that the messages were shortened, so that Anthropic rejects the thinking of restored replies. Only
-	// [Packing.Weighed] sets it.
+	// WithoutThinking is for a prompt in Anthropic's format that gets the model's original replies from step records. It says
+	// that their thinking must be left out: its signature covers the earlier messages, and these were shortened. It is only set
+	// with [Packing.Weighed].
 	WithoutThinking bool
 }
 
@@ -69,8 +73,8 @@ type Rehydration struct {
 //
 // A message with calls stays together with their results: each call has exactly one result, and each result has its call. If a call
 // was interrupted or has no result, the envelope says this, because nobody knows whether the call took effect. The
-// AG-UI messages and the text are marked. So if they come back in a run's input or in a snapshot, they do not become
-// part of the transcript. Messages with [event.UntrustedKey] are left out.
+// AG-UI messages have the metadata [envelopeMark], and the text stands between two marker lines. So if they come back in a run's
+// input or in a snapshot, they do not become part of the transcript. Messages with [event.UntrustedKey] are left out.
 //
 // transcript must come from [New] with KindTranscript. The errors are [ErrEnvelopeChars] and [ErrEnvelopeFormat].
 func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration, error) {
@@ -81,15 +85,17 @@ func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration
 type Packing struct {
 	MaxChars int
 	Format   EnvelopeFormat
-	// OlderRun is set for a run from before [event.LevelLifetimes]. The names of its steps depend on its prompt, so it keeps the
-	// rules of that time: a shortened conversation can lack the newest message of the user, roles need not alternate, and
-	// Responses and Gemini get fewer files.
+	// OlderRun is set for a run that began before the cluster had [event.LevelLifetimes]. The names of its steps depend on its
+	// prompt, so a new host must get the same prompt as the first one. It therefore keeps the rules of that time: a shortened
+	// conversation can lack the newest message of the user, roles need not alternate, and Responses and Gemini get fewer files.
 	OlderRun bool
 	// ForHost is set if a host sends the result to a provider as it is. If the newest message has no room, nothing is kept, because
-	// a model would repeat a call that it does not see. The packages report a result with only a system note as an error.
+	// a model would repeat a call that it does not see. The result then has only a system note, which the client packages report
+	// as an error.
 	ForHost bool
-	// Weighed is set for the prompt of a run from [event.LevelConversations] on. A binary file then counts as an estimate, files
-	// have a budget of bytes, and the newest message of the user keeps its files. Envelopes ignore it.
+	// Weighed chooses the newer rules for the size of a prompt, for a run that began at [event.LevelConversations] or later. A
+	// binary file then counts with an estimate instead of its characters, all files together have a budget of bytes, and the
+	// newest message of the user keeps its files. Envelopes ignore it.
 	Weighed bool
 }
 
@@ -116,8 +122,8 @@ func (p Packing) Envelope(transcript Fold) (Rehydration, error) {
 	return r, nil
 }
 
-// pack counts the kept and the omitted messages. groups are all groups of msgs, and kept are those that fit. It returns kept
-// without what the provider would reject, and a result that has only the counts.
+// pack does the last step after the groups were chosen. groups are all groups of msgs, and kept are those that fit. It returns
+// kept without the reasoning that Anthropic would reject, and a result that has the counts, but no messages yet.
 func (p Packing) pack(msgs []*message, groups, kept []messageGroup) ([]messageGroup, Rehydration) {
 	r := Rehydration{Omitted: countConversational(msgs)}
 	for _, g := range kept {

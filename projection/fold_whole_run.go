@@ -6,8 +6,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// WholeRun computes the transcript, the tool history and the [Tally] of one run together. This costs less than three
-// separate folds: it parses each event once, and takes the titles from the transcript. Only one goroutine can use it.
+// WholeRun computes three results of one run together: the transcript, the tool history and the [Tally]. The tally is what the
+// run adds to lists and statistics: its calls, its tokens, and the titles of the run and its thread, which come from its
+// messages.
+//
+// This costs less than three separate folds: it parses each event once, and takes the titles from the transcript. Only one
+// goroutine can use it.
 type WholeRun struct {
 	tallier    *Tallier
 	transcript *transcriptFold // nil once a fold has grown beyond maxBytes
@@ -15,9 +19,11 @@ type WholeRun struct {
 	maxBytes   int
 }
 
-// NewWholeRun returns the folds of a run without events. number is as in [NumberRun]. If the transcript or the tool history
-// grows beyond about maxBytes, only the tally is continued.
+// NewWholeRun returns the folds of a run without events. number is the run's number in its thread, from 1: see [NumberRun]. If
+// the transcript or the tool history grows beyond about maxBytes, only the tally is continued.
 func NewWholeRun(number uint64, maxBytes int) *WholeRun {
+	// A Reading gives the messages of a transcript as plain text. The tallier needs one for the titles, and w shares its
+	// transcript.
 	reading := NewReading(number)
 	w := &WholeRun{tallier: &Tallier{reading: reading, tools: newTools()}, transcript: reading.transcript, tools: newTools(), maxBytes: maxBytes}
 	w.tools.ids.beginRun(number)
@@ -35,8 +41,9 @@ func (w *WholeRun) Apply(r event.Record) {
 		w.tallier.apply(f, r)
 		return
 	}
-	// The tallier's reading shares this transcript, and applies each event to it. The tallier drops its reading when it knows the
-	// titles, and from then on the event must be applied here. ids.apply changes the event, so it gets a copy.
+	// The transcript must get each event once. While the tallier has its reading, it applies the event to the shared transcript.
+	// It drops the reading when it knows the titles, and from then on the event must be applied here. ids.apply rewrites reused
+	// ids in the event, so it gets a copy.
 	if w.tallier.reading == nil {
 		copied := f
 		w.transcript.ids.apply(&copied)
@@ -53,8 +60,8 @@ func (w *WholeRun) Apply(r event.Record) {
 // Tally returns the tally of the records so far.
 func (w *WholeRun) Tally() *Tally { return w.tallier.Tally() }
 
-// Folds returns the transcript and the tool history. Both are nil if one has grown too large, because a part of them
-// could have text that a later event withdraws.
+// Folds returns the transcript and the tool history. Both are nil if one has grown too large. A result for only the first events
+// could have a message or a call that a later event withdraws, which means that it is removed from the conversation.
 func (w *WholeRun) Folds() (transcript, tools Fold) {
 	if w.transcript == nil {
 		return nil, nil
@@ -65,8 +72,8 @@ func (w *WholeRun) Folds() (transcript, tools Fold) {
 // Spending returns the tokens in the step records so far.
 func (w *WholeRun) Spending() *Spending { return &w.tallier.spent }
 
-// Texts returns all texts of the messages that a [Reading] of the run has, and whether the run has withdrawn something.
-// texts is nil if the run has grown too large.
+// Texts returns the plain texts of the run's messages, as a search reads them ([Reading]), and whether the run has withdrawn a
+// message or a call. texts is nil if the run has grown too large.
 func (w *WholeRun) Texts() (texts iter.Seq[[]byte], withdraws bool) {
 	if w.transcript == nil {
 		return nil, false

@@ -10,6 +10,10 @@ import (
 
 // Models use the ids of messages and tool calls again, so [uniqueIDs] gives each of them a unique id. This file knows where each type
 // of event has ids, and replaces them by the unique ones. It edits the bytes of the event, so all other bytes stay as they were sent.
+//
+// A call's "owner" is the message that holds it. That is the parent message that its event names, or else a message that is
+// created for the call, with the call's id (ofCall). A call is "withdrawn" if its TOOL_CALL_END says that it leaves the
+// conversation.
 
 // edit replaces the bytes [from:to] of an event by text.
 type edit struct {
@@ -26,7 +30,7 @@ type idRewriter struct {
 
 // apply records an event, and replaces its ids by the unique ones.
 func (n *uniqueIDs) apply(f *eventFields) {
-	n.thinking.convert(f)
+	n.thinking.convert(f) // THINKING_* events become REASONING_* events with ids
 	if edits := n.edits(f); len(edits) > 0 {
 		f.parse(splice(f.raw, edits))
 	}
@@ -67,9 +71,11 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 			n.beginRun(n.run + 1)
 		}
 		if scan.IsObject(f.get(fInput)) {
+			// The last argument of list says whether the messages are a snapshot.
 			r.list(scan.Member(f.get(fInput), "messages"), false)
 		}
 	case event.TypeCustom:
+		// The run can take messages from a queued run of its thread. They count like those of an input.
 		if list := f.takenMessages(); list != nil {
 			r.list(list, false)
 		}
@@ -110,17 +116,17 @@ func (r *idRewriter) set(value []byte, id string) {
 	}
 }
 
-// message replaces the id in field n, which refers to an existing message. If no id has been reused yet, there is nothing to do.
-func (r *idRewriter) message(f *eventFields, n field) {
-	if len(r.reused) > 0 && f.has(n) {
-		r.set(f.get(n), r.uniqueIDs.message(string(f.key(n))))
+// message replaces the id in idField, which refers to an existing message. If no id has been reused yet, there is nothing to do.
+func (r *idRewriter) message(f *eventFields, idField field) {
+	if len(r.reused) > 0 && f.has(idField) {
+		r.set(f.get(idField), r.uniqueIDs.message(string(f.key(idField))))
 	}
 }
 
 // call is [idRewriter.message] for a field that refers to a tool call.
-func (r *idRewriter) call(f *eventFields, n field) {
-	if len(r.reused) > 0 && f.has(n) {
-		r.set(f.get(n), r.uniqueIDs.call(string(f.key(n))))
+func (r *idRewriter) call(f *eventFields, idField field) {
+	if len(r.reused) > 0 && f.has(idField) {
+		r.set(f.get(idField), r.uniqueIDs.call(string(f.key(idField))))
 	}
 }
 
@@ -130,7 +136,7 @@ func (r *idRewriter) text(f *eventFields) {
 		return
 	}
 	if m := r.messages[string(f.key(fMessageID))]; m != nil { // true for most chunks
-		m.ofCall = false
+		m.ofCall = false // the message has text now, so it is more than the owner of a call
 		r.set(f.get(fMessageID), m.uniqueID)
 		return
 	}
@@ -150,8 +156,9 @@ func (r *idRewriter) callStart(f *eventFields) {
 	}
 	c := r.startedCall(f, id)
 	if r.restoreCall(c.uniqueID) {
-		// The call had been withdrawn, and starts again. It gets a new parent message, unless it had a message of its own, which was
-		// removed with it and can be created again.
+		// The call had been withdrawn, and starts again. Its owner is chosen anew, with one exception: the event names no parent,
+		// and the old owner was created only for this call. That message was removed with the call, and comes back with the same
+		// id.
 		if m := r.messages[id]; parent != "" || m == nil || !m.ofCall || m.uniqueID != c.owner {
 			c.owner = ""
 		}
@@ -161,9 +168,11 @@ func (r *idRewriter) callStart(f *eventFields) {
 	}
 	r.set(f.get(fToolCallID), c.uniqueID)
 	switch {
+	// The event has a parentMessageId, which must name the owner. An empty one can stay if the owner has the call's id.
 	case parent != "" || f.has(fParentMessageID) && c.owner != c.uniqueID:
 		r.set(f.get(fParentMessageID), c.owner)
-	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID): // the client would give the call to a message of its own
+	// The event has no parent, so AG-UI's client would take the call's id for the owner's. But another message has that id.
+	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID):
 		at := bytes.LastIndexByte(f.raw, '}') // at the end, so that it overrides a "parentMessageId":null
 		r.edits = append(r.edits, edit{at, at, `,"parentMessageId":` + quote(c.owner)})
 	}
@@ -175,6 +184,8 @@ func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
 	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
 		c = r.calls[id] // it continues a stream, although the call already has its result
 	}
+	// r.turn counts the calls that this run has begun (streamed), and notes a call that it continues without having begun it
+	// (continued). A later snapshot needs both to tell this run's calls from earlier ones with the same id.
 	if c == nil {
 		c = r.addCall(id)
 		put(&r.turn.streamed, id, r.turn.streamed[id]+1)
@@ -217,6 +228,7 @@ func (r *idRewriter) outcome(f *eventFields) {
 		}
 		call := r.uniqueIDs.call(string(keyBytes(callID)))
 		r.set(callID, call)
+		// Remember the interrupt's call if its id was replaced, so that a joining client gets the interrupt with the unique id.
 		if scan.IsString(id) && call != string(keyBytes(callID)) {
 			put(&r.interruptCalls, string(keyBytes(id)), call)
 		} else if scan.IsString(id) {

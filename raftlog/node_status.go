@@ -39,12 +39,12 @@ type Status struct {
 	Lag       uint64 `json:"lag"`
 	// Disk says how much free space this node's disk has.
 	Disk diskspace.Level `json:"disk"`
-	// DirID is the id of the node's data directory. Level is the newest one that the node supports.
+	// DirID is the id of the node's data directory. Level is the newest feature level that the node supports.
 	DirID string      `json:"dirId"`
 	Level event.Level `json:"level"`
 	// Version names the node's build, for people.
 	Version string `json:"version,omitempty"`
-	// HoldsLevel: the node keeps the cluster at its level.
+	// HoldsLevel: the node runs with --hold-level, so the cluster does not move to a higher feature level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Instance is a random id that the node gets at each start, and Raft the address that it advertises. Older versions send
 	// neither.
@@ -79,7 +79,7 @@ type NodeStatus struct {
 	StateHash string `json:"stateHash,omitempty"`
 	// Version names the node's build, for people. Empty: unknown.
 	Version string `json:"version,omitempty"`
-	// HoldsLevel: the node keeps the cluster at its level.
+	// HoldsLevel is as in [Status].
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Instance is a random id that the node gets at each start. It is empty if the node did not say it.
 	Instance string `json:"instance,omitempty"`
@@ -124,6 +124,7 @@ func (n *Node) Status() Status {
 	default:
 		s.Role = RoleFollower
 	}
+	// matching is the layer of the transport that sees incoming messages. Only tests run without it.
 	if n.matching != nil {
 		// Raft's commit index on a follower is never beyond its own log. The transport has seen the leader's real one.
 		s.Commit = max(s.Commit, n.matching.Progress.Committed())

@@ -106,8 +106,8 @@ func (m *raftFSM) Restore(rc io.ReadCloser) error {
 	return m.configIndex.restored(m.snapshots)
 }
 
-// errExportNoSpace ends an export that would fill the disk. Then a follower has to wait. A suspended leader would be worse,
-// and the next leader would get the same request.
+// errExportNoSpace ends an export that would fill the disk. The follower that needs the copy then has to wait. That is better
+// than a leader that is suspended because its disk is full, after which the next leader would get the same request.
 var errExportNoSpace = errors.New("there is not enough disk space for a copy of the state")
 
 // exporter writes copies of the state to files on this node's disk. It stops if there is too little space or if the

@@ -9,7 +9,8 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// LostPack is a pack that a state needs, and that the archive does not have with the right size.
+// LostPack is a pack that a state needs, and that the archive does not have with the right size. A pack is an object in the
+// archive with the records of many ended runs.
 type LostPack struct {
 	// Key is its key in the archive, and Runs the number of runs in it.
 	Key  string
@@ -19,7 +20,7 @@ type LostPack struct {
 // packPath returns the key of a pack in the archive.
 func packPath(id event.PackID) string { return id.Cluster + "/" + packFolder + id.Name() }
 
-// livePacks returns the packs that have runs. The leader may have deleted the others.
+// livePacks returns the packs that have runs. A pack is retired when its last run leaves it, and the leader may then delete it.
 func livePacks(ctx context.Context, state *fsm.Machine) (packs []fsm.Pack, err error) {
 	err = state.EachPack(ctx, func(p fsm.Pack) error {
 		if p.RetiredAt == 0 {
@@ -37,6 +38,7 @@ func LostPacks(ctx context.Context, archive bucket.Store, state *fsm.Machine) (l
 		return nil, err
 	}
 	listed, sizes := map[string]bool{}, map[string]int64{}
+	// A pack is in the folder of the cluster that wrote it. So the packs of a restored state can be in several folders.
 	for _, p := range packs {
 		if cluster := p.ID.Cluster; !listed[cluster] {
 			listed[cluster] = true

@@ -140,6 +140,7 @@ func (a cancellableStore) Get(ctx context.Context, key string, offset, length in
 		cancel()
 		return nil, err
 	}
+	// The result reads from the pipe, and fails once the context reading has ended. Closing the result ends that context.
 	return readCloser{cancellable{reading.Err, r}, cancelOnClose(cancel)}, nil
 }
 

@@ -75,6 +75,7 @@ func (r *Reader) Next() (Entry, error) {
 
 // open skips the white space at the start, detects the form of the input, and creates the JSON decoder.
 func (r *Reader) open() {
+	// Text removes a byte-order mark, and converts UTF-16 to UTF-8.
 	text := bufio.NewReaderSize(Text(r.src), 64<<10)
 	r.lines = &lineCounter{r: text, line: 1}
 	for {
@@ -165,7 +166,8 @@ func (r *Reader) event() (Entry, error) {
 // decoder's unread bytes begin.
 func (r *Reader) fail(err error) error {
 	rest := r.unread()
-	if r.array && r.lines.read-int64(len(rest)) == r.next { // the comma before the value is still unread
+	// If the unread bytes begin at the byte that peek returned, that can be the comma before the value. It is not the bad input.
+	if r.array && r.lines.read-int64(len(rest)) == r.next {
 		rest = bytes.TrimLeft(bytes.TrimPrefix(rest, []byte(",")), whiteSpace)
 	}
 	return &LineError{r.lines.at(r.lines.read - int64(len(rest))), err}

@@ -9,6 +9,9 @@ import (
 
 // This file folds step records into the state of each step, and into the list of steps that each scope has called. A scope
 // is the agent, or the function of a step. An attempt is "cut off" if it has begun and never ended, as after a crash.
+//
+// A new host executes the agent again from its start. The list of a scope tells it which steps the earlier hosts have called
+// there, in which order, and how long they have needed to reach each of them.
 
 // stepHistory is what earlier hosts and earlier attempts have stored about one step.
 type stepHistory struct {
@@ -23,7 +26,7 @@ type stepHistory struct {
 	outcome             *record       // nil if the step has not finished. The record of a tool also has its Value
 	cancelled           bool          // the agent has cancelled the step
 	first               event.Offset  // of the first record
-	after               time.Duration // the longest time that a host has needed to reach a record of the step
+	after               time.Duration // the longest time that a host has needed in the step's scope until it called the step
 }
 
 // counted returns the failures that count against [Retry.Attempts].
@@ -34,8 +37,9 @@ func (p stepHistory) called() bool { return p.begins > 0 || p.outcome != nil }
 // cutOff reports whether a step without an outcome has an attempt, or a wait, that has begun and not ended.
 func (p stepHistory) cutOff() bool { return p.begins > 0 && !p.betweenAttempts }
 
-// following returns p with the attempts that the step has had in an earlier run. Until this run begins an attempt of its own,
-// the step is in the state in which that run has left it.
+// following is for a step that continues one of an earlier run, such as a tool that a failed run has begun after the same
+// approval. It returns p with the attempts of that run, whose history is before. Until this run begins an attempt of its own, the
+// step is in the state in which that run has left it.
 func (p stepHistory) following(before stepHistory) stepHistory {
 	if p.begins == 0 {
 		p.betweenAttempts, p.cutOffEarlier, p.lastError = before.betweenAttempts, before.cutOffEarlier, before.lastError
@@ -45,7 +49,8 @@ func (p stepHistory) following(before stepHistory) stepHistory {
 	return p
 }
 
-// add applies one record of the step: its outcome, the start of an attempt, a failed attempt, or a cancel.
+// add applies one record of the step. The field that has the step's name tells the record's kind: Step for the outcome, Begin for
+// the start of an attempt, Retry for a failed attempt, and otherwise Cancelled.
 func (p *stepHistory) add(r *record) {
 	switch {
 	case r.Step != "":
@@ -68,8 +73,8 @@ func (p *stepHistory) add(r *record) {
 type stepHistories struct {
 	steps  map[string]stepHistory
 	scopes map[string][]string // the names of the steps, by the prefix of their scope
-	// listed has an entry for each name in scopes. The entry is true if a new host must call the step. It is false if the
-	// step has only a cancel record, or records that a retry of the run has marked as optional.
+	// listed has an entry for each name in scopes. The entry is true if a new host must call the step. It is false if the step
+	// has only a cancel record, or only optional records: those of a failed run whose step this run, its retry, need not call.
 	listed map[string]bool
 }
 
@@ -80,25 +85,26 @@ func newStepHistories() stepHistories {
 // prefixOf returns the part of a step's name that names its scope: "outer#1/" for "outer#1/model#2", and "" for "model#2".
 func prefixOf(name string) string { return name[:strings.LastIndex(name, "/")+1] }
 
-// add adds a record of a step. at is its offset. after is its time since the first record that its host has stored in the
-// scope. Both are 0 for a record of this host or of another run.
+// add adds a record of a step. at is its offset. after is the time between the first record that its host has stored in the
+// scope and this record. Both are 0 for a record of this host or of another run.
 func (hs stepHistories) add(r *record, at event.Offset, after time.Duration) {
 	name := r.name()
 	p := hs.steps[name]
 	if !p.called() {
 		p.first = at
 	}
-	expected, listed := hs.listed[name]
+	mustBeCalled, isListed := hs.listed[name]
 	// The first record of a step adds it to the list of its scope.
-	if !listed {
+	if !isListed {
 		hs.listed[name], hs.scopes[prefixOf(name)] = false, append(hs.scopes[prefixOf(name)], name)
 	}
 	// The first record that is neither a cancel nor optional obliges new hosts to call the step.
-	if !expected && r.Cancelled == "" && !r.optional {
+	if !mustBeCalled && r.Cancelled == "" && !r.optional {
 		p.after, hs.listed[name] = after, true
 	}
 	if r.Begin != "" {
-		// Keep the longest time that any host has needed to reach the step.
+		// Keep the longest time that any host has needed to reach the step. r.Ms is that time as a host has measured it in its
+		// replay.
 		p.after = max(p.after, after, time.Duration(r.Ms)*time.Millisecond)
 	}
 	p.add(r)

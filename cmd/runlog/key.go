@@ -17,7 +17,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// keyCmd has the commands about access keys and tickets.
+// keyCmd has the commands about access keys and tickets. A ticket is a short-lived credential that is made with a key.
 type keyCmd struct {
 	Create keyCreateCmd `cmd:"" help:"Create a key: runlog key create acme-backend --tenant acme --may read,write,create"`
 	List   keyListCmd   `cmd:"" help:"List keys."`
@@ -222,6 +222,7 @@ func (c *keyRotateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Grace < 0 {
 		return cli.UsageError("--grace must not be negative")
 	}
+	// ConnectToOne fails if the addresses belong to different clusters, of which the command would change only one.
 	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
@@ -299,7 +300,8 @@ func (c *keyJWKCmd) Run(t *cli.Terminal) error {
 	if access == nil {
 		return cli.UsageError("--access is needed: the file with the key")
 	}
-	key, err := event.ParseAccessKey(strings.TrimSpace(access.Key + access.Ticket)) // a file with only a key has no field names
+	// Only one of the two fields is set. If the file has only a credential and no JSON, that is in Ticket, even if it is a key.
+	key, err := event.ParseAccessKey(strings.TrimSpace(access.Key + access.Ticket))
 	if err != nil {
 		return fmt.Errorf("the credential in %s %w", cli.OneLine(c.Access), err)
 	}

@@ -68,7 +68,7 @@ func (db *DB) Compacted(most time.Duration) bool {
 // same keys.
 const (
 	fillerKeys       = 4096               // in one transaction
-	fillerBytes      = valueBytes * 3 / 4 // of one value, for the memtable
+	fillerBytes      = valueBytes * 3 / 4 // of one value. It is below valueBytes, so it stays out of the value log
 	largeFillerKeys  = 8
 	largeFillerBytes = 256 << 10
 	fillerPause      = 100 * time.Millisecond
@@ -118,7 +118,7 @@ func (db *DB) collect(ctx context.Context, share float64) error {
 			return nil
 		}
 		if err == nil {
-			err = db.Synced()
+			err = db.Synced() // Badger itself reports no error if it cannot sync the new file
 		}
 		if err == nil {
 			err = sleep.For(ctx, time.Since(began))

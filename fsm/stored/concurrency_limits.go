@@ -37,6 +37,7 @@ func (l limits) add(e *OpenRun) {
 		return
 	}
 	limit := e.dispatch.Limit
+	// Limit.In joins the limit's key with the tenant of the thread, so tenants do not share slots.
 	g := l[limit.In(e.thread.ID)]
 	if g == nil {
 		g = &limitGroup{waiting: make(map[int][]*OpenRun), filling: make(map[int][]int)}
@@ -70,24 +71,24 @@ func (l limits) remove(e *OpenRun) {
 	}
 }
 
-func (g *limitGroup) removeWaiting(e *OpenRun, most int) {
-	list := g.waiting[most]
+func (g *limitGroup) removeWaiting(e *OpenRun, runMax int) {
+	list := g.waiting[runMax]
 	// With one run less, the list is too short for the entry of filling that its last run has added.
-	used := most - len(list)
-	if others := slices.DeleteFunc(g.filling[used], func(m int) bool { return m == most }); len(others) > 0 {
+	used := runMax - len(list)
+	if others := slices.DeleteFunc(g.filling[used], func(m int) bool { return m == runMax }); len(others) > 0 {
 		g.filling[used] = others
 	} else {
 		delete(g.filling, used)
 	}
 	if len(list) == 1 {
-		delete(g.waiting, most)
+		delete(g.waiting, runMax)
 		return
 	}
 	at, _ := slices.BinarySearchFunc(list, e, bySID)
 	// Close the gap from the front. Usually the oldest run leaves, and then nothing has to move.
 	copy(list[1:], list[:at])
 	list[0] = nil
-	g.waiting[most] = list[1:]
+	g.waiting[runMax] = list[1:]
 }
 
 // Reached reports whether a limit has no slot for one more run of that thread.
@@ -99,6 +100,7 @@ func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 // PlaceAfterYield decides whether a run that has given up its slot gets it back now, or must wait for it.
 func (o *OpenRuns) PlaceAfterYield(r *Run) event.Place {
 	limit := r.Dispatch.Limit
+	// The run has a slot already, or one is free. Unlike in usedSlots, the runs that want theirs back do not count here.
 	if r.Dispatch.PlaceWith(r.Lease) == event.PlaceTaken || o.limits[limit.In(r.Thread)].hosted[event.PlaceTaken] < limit.Max {
 		return event.PlaceTaken
 	}
@@ -132,9 +134,9 @@ func (o *OpenRuns) LastFitting(key event.LimitKey) (last *OpenRun) {
 	if g == nil {
 		return nil
 	}
-	for _, most := range g.filling[g.usedSlots()] { // in any order: the oldest wins
-		// most-usedSlots slots are free for the runs with this Max. e is the run that gets the last of them.
-		if e := g.waiting[most][most-g.usedSlots()-1]; last == nil || bySID(e, last) < 0 {
+	for _, runMax := range g.filling[g.usedSlots()] { // in any order: the oldest wins
+		// runMax-usedSlots slots are free for the runs with this Max. e is the run that gets the last of them.
+		if e := g.waiting[runMax][runMax-g.usedSlots()-1]; last == nil || bySID(e, last) < 0 {
 			last = e
 		}
 	}

@@ -47,7 +47,7 @@ func newExportWriter(w io.Writer) (*exportWriter, error) {
 		return nil, err
 	}
 	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithAllLitEntropyCompression(true)) // for base64 that earlier versions have stored as it is
+		zstd.WithAllLitEntropyCompression(true)) // also shrinks data without repeats: base64 from earlier versions
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +101,7 @@ func readExport(r io.Reader, put func(key, value []byte) error) error {
 		if key == nil {
 			return nil
 		}
+		// Unseal is called only to verify the value's own checksum. put gets the value as it is stored.
 		if _, err := badgerdb.Unseal(key, value); err != nil {
 			return err
 		}

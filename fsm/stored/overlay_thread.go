@@ -6,7 +6,7 @@ import "github.com/runlog/runlog/event"
 // ("places") of their runs, and their interrupts. This file records these changes, and writes them in a flush.
 type threadOverlay struct {
 	Threads map[event.ThreadID]*ThreadChange
-	// Heads has the heads of Threads, and those of the threads that have only lost positions, whose ids may no longer be known.
+	// Heads has the heads of Threads. It also has those that only [ForgetPlaces] has changed, whose threads' ids may be unknown.
 	// The zero head means that the thread is forgotten.
 	Heads      map[Fingerprint]*ThreadHead
 	Places     map[Place]Placed
@@ -24,7 +24,7 @@ func newThreadOverlay() threadOverlay {
 
 // SetPlace records what is at a run's position in its thread: the run, or its tombstone.
 func (o *Overlay) SetPlace(r *Run, p Placed) {
-	o.Grow(48)
+	o.Grow(48) // an estimate of the bytes that this adds to the flush
 	if p.Gone() {
 		p.DeletedAt = o.Meta.tombstoneTime()
 	}
@@ -42,12 +42,13 @@ func (o *Overlay) SetInterrupt(k InterruptKey, i *Interrupt) {
 		o.Interrupts[k.Thread] = of
 	}
 	if _, ok := of[k.ID]; !ok {
-		o.Grow(1024)
+		o.Grow(1024) // an estimate, as in SetPlace
 	}
 	of[k.ID] = i
 	delete(o.removed, string(k.bytes()))
 }
 
+// threads writes the overlay's changes of threads.
 func (w *Writer) threads(o *Overlay) {
 	for fp, t := range o.Heads {
 		// The zero head means that the thread is forgotten.
@@ -67,7 +68,7 @@ func (w *Writer) threads(o *Overlay) {
 		if t.Live > 0 {
 			w.Put(ActivityKey(t.Activity, fp), []byte(id))
 		}
-		w.threadID(o, id, t)
+		w.threadID(o, id, t) // updates the index of thread ids
 		if t.Metadata != t.WasMetadata {
 			w.relabel(keyThreadLabel, fp, []byte(id), labelSource{metadata: []byte(t.WasMetadata)}, labelSource{metadata: []byte(t.Metadata)})
 		}
@@ -78,7 +79,7 @@ func (w *Writer) threads(o *Overlay) {
 	for thread, of := range o.Interrupts {
 		for id, i := range of {
 			key := InterruptKey{thread, id}.bytes()
-			// A forgotten interrupt gets an empty value.
+			// A forgotten interrupt keeps its key with an empty value, which readers skip.
 			if i == nil {
 				w.Put(key, nil)
 			} else {

@@ -17,9 +17,9 @@ type Stream struct {
 
 	TtlSeconds *int64
 	ExpiresAt  *event.Time
-	Touched    int64 // Meta.Uptime when it was last read or written
+	Touched    int64 // when it was last read or written, in Meta.Uptime: the milliseconds with a leader
 
-	CreateKey event.IdempotencyKey
+	CreateKey event.IdempotencyKey // of the request that created it
 
 	Fork *Branch // nil: no fork
 }
@@ -47,7 +47,7 @@ const streamVersion = 1
 
 // Encode returns the stored form.
 //
-// The chain of a fork begins with 0. Layout:
+// The chain is the rolling hash over the stream's own records, so that of a fork begins with 0. Layout:
 //
 //   - version: u8: 1
 //   - name: str

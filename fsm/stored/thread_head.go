@@ -15,23 +15,24 @@ import (
 // run leaves a tombstone at its position. When that is removed, too, the position is "forgotten".
 
 // ThreadHead is the stored state of a thread, without its runs. It changes when a run is created, ends or is deleted, and
-// with interrupts, patches and the events that it counts. Other appends do not write it.
+// with interrupts, patches and the events that CallLists counts. Other appends do not write it.
 type ThreadHead struct {
 	ID       event.ThreadID // empty while no run is left
 	Next     event.Ordinal  // that the next run gets
 	Live     uint64         // how many runs there are
 	Activity event.Time     // of the last creation or end
 
-	Interrupts   uint64 // how many are stored
-	InterruptXor Fingerprint
+	Interrupts   uint64      // how many are stored
+	InterruptXor Fingerprint // the XOR of the fingerprints of their ids. A read compares both, to notice a lost interrupt
 
 	Metadata string // a JSON object, or empty
 
 	First event.Ordinal // the positions before it are forgotten
 	Cycle uint64        // tells the thread from a forgotten one with the same id
 
-	// These count the thread's approvals, and its events that list tool calls. They show whether a node's check of an approval, an
-	// [event.Review], is outdated. They only grow while the thread has interrupts.
+	// Before a node proposes an approval, it checks that the tool call is still the one that the approver saw. These two counts
+	// let Apply find out whether that check is outdated: see [event.Review]. Approvals counts the decisions that have let a tool
+	// run, and CallLists the events that list whole calls, such as a snapshot. They only grow while the thread has interrupts.
 	Approvals uint64
 	CallLists uint64 // see [event.ListsCalls]
 }
@@ -58,10 +59,17 @@ func (t *ThreadHead) version() byte {
 
 // encode returns the stored form.
 //
-// Layout: version u8, 1, or 2 and the metadata str, or 3, which is 2 with the first position that is not forgotten and the
-// cycle, uvarint each, or 4, which is 3 with the counts of approvals and of lists of calls, uvarint each; id str, empty if
-// the thread has no runs; number of the next run uvarint; number of runs uvarint; last activity varint; number of
-// interrupts uvarint; XOR of fp of their ids, 16 bytes. The last activity is the time of the last creation or end of a run.
+// Layout:
+//
+//   - version: u8: 1 to 4
+//   - from version 2 on, metadata: str
+//   - from version 3 on, the first position that is not forgotten, and the cycle: uvarint each
+//   - from version 4 on, the counts of approvals and of lists of calls: uvarint each
+//   - id: str, empty if the thread has no runs
+//   - number of the next run, number of runs: uvarint each
+//   - last activity: varint: the time of the last creation or end of a run
+//   - number of interrupts: uvarint
+//   - XOR of the fingerprints of their ids: 16 bytes
 func (t *ThreadHead) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(t.ID))}}
 	version := t.version()
@@ -134,6 +142,7 @@ type Placed struct {
 	DeletedAt event.Time
 }
 
+// timedTombstoneBytes is the size of a tombstone with a time: Purged (1 byte), Tail (8) and DeletedAt (8).
 const timedTombstoneBytes = 17
 
 // Gone reports whether the run of that position was deleted.
@@ -200,9 +209,10 @@ func GetThread(txn *badger.Txn, thread Fingerprint) (ThreadHead, error) {
 	return decodeThread(value)
 }
 
-// FindThreadHead reads a thread's head. The head is zero if x proves that there is none.
-func FindThreadHead(txn *badger.Txn, thread Fingerprint, x NameIndex) (ThreadHead, error) {
-	value, found, err := x.lookUp(txn, ThreadHeadKey(thread))
+// FindThreadHead reads a thread's head, or returns the zero head if there is none. Badger also says "not found" after some kinds
+// of damage, so index must confirm that the head is absent.
+func FindThreadHead(txn *badger.Txn, thread Fingerprint, index NameIndex) (ThreadHead, error) {
+	value, found, err := index.lookUp(txn, ThreadHeadKey(thread))
 	if !found {
 		return ThreadHead{}, err
 	}

@@ -11,6 +11,7 @@ import (
 // Readable returns the runs that the caller may read, for a search. If the search is limited to a thread that the
 // caller may read, these are all runs of that thread, as in a list.
 func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Readable, error) {
+	// The checks Thread and Run return nil if they allow the access.
 	if thread != "" && c.Thread(event.MayRead, thread) == nil {
 		return event.Readable{Threads: []event.ThreadID{thread}}, nil
 	}
@@ -20,6 +21,7 @@ func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Rea
 		may.Prefixes = slices.Compact(prefixes)
 	}
 	if c == nil {
+		// A nil caller is not restricted. Prefixes has then returned the empty prefix, which covers all runs.
 		return may, nil
 	}
 	// Add the threads and runs that a grant names. The grants come from the ticket, its key and the key's creator, and all of

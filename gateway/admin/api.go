@@ -29,7 +29,14 @@ type API struct {
 	Logger  *slog.Logger
 }
 
-// Routes registers the handlers of this package.
+// Routes registers the handlers of this package, each with the permission that it needs:
+//
+//   - access.Nothing needs no credential.
+//   - access.Anybody needs any valid credential. The handler can check more: addNode checks that the caller may add that node.
+//   - access.Whole needs a verb for the whole cluster.
+//   - access.Member needs the verb observe, or the certificate of a member.
+//
+// The routes with api.secured exist only with access control.
 func (api *API) Routes(route request.Router) {
 	metrics := promhttp.HandlerFor(api.Metrics, promhttp.HandlerOpts{})
 	route(http.MethodGet, "/healthz", access.Nothing, getHealth)

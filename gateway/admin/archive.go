@@ -49,7 +49,7 @@ func (api *API) setArchive(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	access.Audited(c, "")
+	access.Audited(c, "") // the audit log records this change, which has no object with an id
 	err = api.Archive.Set(c.Request.Context(), change)
 	if errors.Is(err, event.ErrArchiveUnavailable) && !errors.Is(err, event.ErrArchiveMismatch) {
 		return unusableArchive{err}
@@ -63,6 +63,8 @@ func (api *API) setArchive(c *gin.Context) error {
 // nodes would drop copies that the operator wants to keep.
 func archiveChangeOf(o *request.Object) event.ArchiveChange {
 	o.OnlyKnown()
+	// keepLocalMs is in milliseconds, or -1 for ever. takeOver makes this cluster the owner of its folder in the archive again,
+	// after another cluster with the same id has written there.
 	change := event.ArchiveChange{KeepLocalMs: o.Term("keepLocalMs"), TakeOver: o.Flag("takeOver", false)}
 	enabled := o.Flag("enabled", false)
 	if _, sent := o.Get("enabled"); sent {

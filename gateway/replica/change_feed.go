@@ -45,8 +45,8 @@ type Changes struct {
 // Read reads the stream of changes from an offset, from this node's state. If the offset is no longer kept,
 // the error is a [*changesGone]. If it is after the tail that this node knows, the error is an
 // [*event.OffsetOutOfRange]. All protocols that serve the stream use this method.
-func (l Changes) Read(ctx context.Context, from event.Offset, limit int) (event.ChangePage, error) {
-	page, err := l.State.Changes(ctx, from, limit)
+func (feed Changes) Read(ctx context.Context, from event.Offset, limit int) (event.ChangePage, error) {
+	page, err := feed.State.Changes(ctx, from, limit)
 	switch {
 	case err != nil:
 		return page, err
@@ -68,15 +68,15 @@ type VisibleChanges struct {
 
 // Visible is like Read, but leaves out changes of runs that the caller may not see. It reads on until there is something
 // to show, or to the tail.
-func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v VisibleChanges, err error) {
+func (feed Changes) Visible(ctx context.Context, from event.Offset, limit int) (v VisibleChanges, err error) {
 	_, visible, err := access.ListRuns(access.Of(ctx))
 	if err != nil {
 		return v, err
 	}
-	wanted := event.RunQuery{Prefix: l.Prefix, ThreadPrefix: l.ThreadPrefix}
+	wanted := event.RunQuery{Prefix: feed.Prefix, ThreadPrefix: feed.ThreadPrefix}
 	v.Next = from
-	for most := limit; ; most = max(limit, passedAtOnce) {
-		page, err := l.Read(ctx, v.Next, most)
+	for readLimit := limit; ; readLimit = max(limit, passedAtOnce) {
+		page, err := feed.Read(ctx, v.Next, readLimit)
 		if err != nil {
 			return v, err
 		}
@@ -87,7 +87,7 @@ func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v V
 			}
 		}
 		v.First, v.Tail = page.First, page.Tail
-		if len(v.Changes) > 0 || len(page.Changes) == 0 || !l.Until.IsZero() && !time.Now().Before(l.Until) {
+		if len(v.Changes) > 0 || len(page.Changes) == 0 || !feed.Until.IsZero() && !time.Now().Before(feed.Until) {
 			return v, nil
 		}
 	}
@@ -97,10 +97,10 @@ func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v V
 const passedAtOnce = 1000
 
 // Watch subscribes to the stream.
-func (l Changes) Watch() flow.Watch { return l.State.WatchChanges() }
+func (feed Changes) Watch() flow.Watch { return feed.State.WatchChanges() }
 
 // Bounds returns the oldest offset kept and the tail.
-func (l Changes) Bounds(ctx context.Context) (first, tail event.Offset, err error) {
-	page, err := l.State.Changes(ctx, 0, 1)
+func (feed Changes) Bounds(ctx context.Context) (first, tail event.Offset, err error) {
+	page, err := feed.State.Changes(ctx, 0, 1)
 	return page.First, page.Tail, err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// Values of Content-Type. They are shared, so setting them allocates nothing. Without a charset, Python's requests
-// reads server-sent events as Latin-1, and guesses for lines.
+// Values of Content-Type. They are shared, so setting them allocates nothing. The last two name their charset for Python's
+// library requests. Otherwise it reads server-sent events as Latin-1, and guesses the encoding of NDJSON.
 var (
 	ContentTypeJSON    = []string{"application/json"}
 	contentTypeProblem = []string{"application/problem+json"}
@@ -45,6 +45,7 @@ func JSON(c *gin.Context, status int, parts ...[]byte) error {
 	c.Writer.Header()["Content-Type"] = ContentTypeJSON
 	c.Writer.WriteHeader(status)
 	for _, b := range parts {
+		// A large part is written in pieces of writeBytes, each with its own time limit.
 		if len(b) <= writeBytes {
 			_, _ = c.Writer.Write(b) // the client may be gone
 		} else {
@@ -54,7 +55,7 @@ func JSON(c *gin.Context, status int, parts ...[]byte) error {
 	return nil
 }
 
-// writeWithin is how long a client can take for one part of a large response.
+// writeWithin is how long a client can take for one piece of a large response.
 const writeWithin = 15 * time.Second
 
 // Value responds with v as JSON.

@@ -22,8 +22,8 @@ func (api *API) addCallerClock(c *gin.Context, cmd *event.CreateRun) error {
 	case int64(cmd.StartAt)-int64(*sentAt) > request.MaxAheadMs:
 		return response.Invalid("header", nowHeader, "must be at most 400 days before startAt, in milliseconds since 1970")
 	}
-	known, err := api.State.HasLevel(c.Request.Context(), event.LevelEndings)
-	if known {
+	clusterKnowsSentAt, err := api.State.HasLevel(c.Request.Context(), event.LevelEndings)
+	if clusterKnowsSentAt {
 		cmd.SentAt = event.Time(*sentAt)
 	}
 	return err

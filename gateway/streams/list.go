@@ -17,13 +17,15 @@ type listedStream struct {
 	Gone        bool             `json:"gone,omitempty"`
 }
 
-// list is GET /v1/streams, which is not part of the protocol. It includes every change that was acknowledged before it.
+// list is GET /v1/streams, which runlog adds to the Durable Streams protocol. It includes every change that was acknowledged
+// before it.
 func (p *plainStreams) list(c *gin.Context) error {
 	ctx, q := c.Request.Context(), request.NewQuery(c.Request)
 	prefix, cursor, limit := q.Text("prefix"), q.Text("cursor"), q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit)
 	if q.Err != nil {
 		return q.Err
 	}
+	// visible tests whether the caller may see a name. It is nil if the caller may see none with this prefix.
 	prefix, visible, err := access.Of(ctx).List(prefix)
 	if err == nil {
 		err = p.replica.Freshen(ctx)

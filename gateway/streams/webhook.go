@@ -29,11 +29,15 @@ const (
 	webhookPollEvery     = time.Second // how often the leader checks for wakes even without a signal
 )
 
-// Webhooks sends the wakes of webhook subscriptions while this node is the leader. A wake tells the receiver that its
-// streams have new messages, or that ready runs need a host (ready_run_wakes.go). A new leader sends
-// unfinished wakes again. So a receiver gets each wake at least once, and recognises it by its generation.
-// Followers keep the retry schedule of failing receivers, so that a new leader does not send to them more
-// often.
+// Webhooks sends the wakes of webhook subscriptions while this node is the leader. A wake is a POST to the subscription's
+// receiver. There are two kinds:
+//
+//   - A wake for streams says that they have new messages. The receiver acknowledges them in its response, or with a callback.
+//   - A wake for ready runs says that runs need a host (ready_run_wakes.go). The receiver can be that host, such as a serverless
+//     function. Its request, an "invocation", then stays open while the host works.
+//
+// A new leader sends unfinished wakes again. So a receiver gets each wake at least once, and recognises it by its generation.
+// Followers keep the retry schedule of failing receivers, so that a new leader does not send to them more often.
 type Webhooks struct {
 	subscriptions Subscriptions
 	log           replica.Log
@@ -42,21 +46,21 @@ type Webhooks struct {
 	client        *http.Client
 
 	mu      sync.Mutex
-	tries   map[event.SubscriptionID]*delivery
-	running map[string]int // deliveries for streams, by tenant
-	invoked invocations    // the open deliveries for ready runs
+	tries   map[event.SubscriptionID]*delivery // for each subscription that has a wake now
+	running map[string]int                     // how many requests for streams are open, by tenant
+	invoked invocations                        // the open requests for ready runs
 }
 
 // delivery is the state of sending a subscription's current wake.
 type delivery struct {
 	wakeID    string
-	posted    bool      // it was delivered, and the consumer must respond
+	posted    bool      // the receiver has accepted the wake, so it is not sent again
 	busy      bool      // a request is under way
 	failed    int       // failed attempts in a row
 	notBefore time.Time // the earliest time of the next attempt after a failure
 
 	// These are for ready runs.
-	graceEnd time.Time // until then, the wake waits for the response to an earlier one
+	graceEnd time.Time // until then, the wake is held back if the request of an earlier one is still open
 	worked   bool      // the receiver has reported that it has worked on runs, so the wake is over
 }
 
@@ -77,12 +81,13 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	defer posts.Wait()
 	tick := time.NewTimer(webhookPollEvery)
 	defer tick.Stop()
-	var ready readyWakes
+	var readyRunWakes readyWakes
 	for {
 		changed := watch.C()
 		// Forget the wakes whose hosts have done their work and left. If more runs are ready, the poll begins a new wake.
-		maps.DeleteFunc(ready, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
-		woken, pause := ready.poll(w.subscriptions, w.openInvocations)
+		maps.DeleteFunc(readyRunWakes, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
+		// Wakes for ready runs are not in the log, so they are computed here. due adds the wakes for streams.
+		woken, pause := readyRunWakes.poll(w.subscriptions, w.openInvocations)
 		tick.Reset(pause)
 		for _, s := range w.due(woken...) {
 			posts.Go(func() {
@@ -103,7 +108,8 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	}
 }
 
-// hasWorked reports whether a host has come and gone for the present wake. That can happen between two polls.
+// hasWorked reports whether the receiver has responded to the present wake that its host has worked on runs and has left. A host
+// can come and go between two polls, so the poll alone could miss it.
 func (w *Webhooks) hasWorked(id event.SubscriptionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -194,7 +200,8 @@ type wakeResponse struct {
 	Runs int  // how many runs the host has worked on, before it has left
 }
 
-// begin returns the context of a delivery that is due. Call end with w.mu held.
+// begin returns the context for the request of a wake that is due. end cancels it, and removes the request from the open ones.
+// Call begin without w.mu, and end with w.mu held.
 func (w *Webhooks) begin(ctx context.Context, s *event.Subscription) (_ context.Context, end func()) {
 	if s.Config.Ready != nil {
 		w.mu.Lock()
@@ -273,7 +280,7 @@ func (w *Webhooks) send(ctx context.Context, s event.Subscription) (result wakeR
 		return result, errors.New("the signing keys are missing")
 	}
 	notice := wakeNotice{Subscription: s.ID, WakeID: s.WakeID, Generation: s.Generation, Streams: []subscribedView{}, Ready: s.Config.Ready}
-	if notice.Ready == nil { // a claim ends a wake for ready runs
+	if notice.Ready == nil { // a wake for ready runs needs no callback: it ends when a host claims them
 		notice.CallbackURL = s.Base + "/v1/stream/" + controlPrefix + "/subscriptions/" + url.PathEscape(string(s.ID)) + "/callback"
 		notice.Token = wakeToken(keys, &s, access.Sponsor{Key: s.Owner}, time.Now())
 	}

@@ -27,11 +27,11 @@ type Reader interface {
 	// StepRecords searches a run for step records, with the limits of Records. Only it returns their content. A page can
 	// be empty although more follow.
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
-	// EarlierSteps returns the steps that a run continues from earlier runs, with the content of their records.
+	// EarlierSteps returns the steps that earlier runs have begun and that this run continues, with the content of their records.
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
-	// RetriedSteps returns what a retry continues, and the runs whose records this contains.
+	// RetriedSteps is for a run that retries a failed one. It returns the step records that the retry takes over, and their runs.
 	RetriedSteps(ctx context.Context, retry event.RunID) (event.RetriedSteps, []event.RunID, error)
-	// Roster returns the level that all members support.
+	// Roster returns the replicated data about the cluster. This package needs its feature level, and its last restore.
 	Roster() *event.Roster
 	// Watch subscribes to changes of a run. The run need not exist yet.
 	Watch(id event.RunID) flow.Watch
@@ -46,8 +46,9 @@ type API struct {
 	Folds  *flow.Folds
 	Live   *flow.Live
 	Logger *slog.Logger
-	// Continue is called before the host of a run gets the steps that it continues from earlier runs. The host will not
-	// execute these steps again, so this hook creates their deferred children again. It can be nil.
+	// Continue is called before the host of a run gets the steps that it continues from earlier runs. Such a step can have
+	// created a deferred child: a run that waits for the end of its caller. The host will not execute the step again, so this
+	// hook creates the child again. It can be nil.
 	Continue func(ctx context.Context, run *event.Run, steps []event.EarlierStep) error
 
 	buffers sharedBuffers
@@ -108,10 +109,10 @@ type eventsRequest struct {
 	sel      selection
 	wait     time.Duration   // how long a JSON page may wait for events
 	live     bool            // a stream continues with new events
-	envelope bool            // each event is wrapped in an envelope
+	envelope bool            // each event is wrapped in an object that also has its offset and epoch
 	join     bool            // the reader gets a snapshot of the messages and the state instead of the earlier events
 	scope    event.Scope     // of that snapshot
-	mark     attachment.Mark // if set, this placeholder and a digest replace each attached file
+	mark     attachment.Mark // if set, each attached file is replaced by this text and the file's digest
 	resumed  bool            // a browser reconnects with Last-Event-ID
 }
 
@@ -169,9 +170,10 @@ func (api *API) newTail(c *gin.Context, req eventsRequest) *tail {
 		t.Filter = req.mark.Filter()
 	}
 	switch {
-	// The reader reconnects, and has its snapshot already. Its further events must still fit that snapshot.
+	// The reader reconnects, and has its snapshot already (joined). Its further events must still fit that snapshot.
 	case req.join && req.resumed:
 		t.joined = new(req.scope)
+	// The reader is new, and first gets the snapshot (join).
 	case req.join:
 		t.join = new(req.scope)
 	}

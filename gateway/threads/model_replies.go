@@ -16,7 +16,10 @@ import (
 )
 
 // A model's original reply can have more than the transcript shows, such as signed reasoning, and providers want it back in
-// the next prompt. Hosts store these replies in step records. This file finds them for a prompt.
+// the next prompt. Hosts store these replies in step records. This file finds them for a prompt. [export.Answer] is such a reply.
+//
+// A prompt is made from a branch of the thread: its own run, and the chain of that run's parents. In a long chat, a summary
+// replaces the first messages.
 
 const (
 	// So many runs are read at once, because each can wait for the archive.
@@ -37,12 +40,13 @@ type replySearch struct {
 // in returns the original replies for the messages of a prompt, the oldest first. Step records are visible only to writers.
 // So the caller must be a writer of the prompt's own run, and of all runs that are searched.
 func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
-	// ids has, for each message, the ids under which its reply can be stored. A message is "older" if it was written before
-	// the summary that the prompt has. The signature of its thinking covers messages that the model no longer gets.
+	// ids has, for each message, the ids under which its reply can be stored. A message is "older" if it was written before the
+	// summary, and still is in the prompt. Its signed thinking is then invalid, because the signature covers all messages before
+	// it, and the summary has replaced some of them.
 	ids, older := export.AnswerIDs(read.Messages), make(map[string]bool)
 	isOlder := func(ofMessage []string) bool { return len(ofMessage) > 0 && read.older[ofMessage[0]] }
-	// Weighed is set if the prompt's run began at event.LevelConversations or later. An earlier run keeps the rules of its
-	// time, by which no older message gets its original reply.
+	// A run that began before event.LevelConversations keeps the rules of its time, by which no older message gets its original
+	// reply. Weighed is set for all later runs.
 	if !read.packing.Weighed {
 		ids = slices.DeleteFunc(ids, isOlder)
 	}
@@ -61,6 +65,7 @@ func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer
 	}
 	// The last run of the branch is the one for which the prompt is made. Only the runs before it are searched.
 	runs := authorRuns(ids, read.runs[:len(read.runs)-1])
+	// A caller that may write to the whole thread needs no further check. Any other must be allowed to write to each of the runs.
 	if who := access.Of(ctx); who.Thread(event.MayWrite, s.query.thread) != nil {
 		for _, run := range slices.Concat(read.runs[len(read.runs)-1:], runs) {
 			if err := who.EarlierRun(ctx, run.RunID); err != nil {
@@ -70,8 +75,8 @@ func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer
 	}
 	s.bytes.Store(int64(read.bytes))
 	replies, err := s.inRuns(ctx, runs)
-	// Drop the replies that came from the cache although this prompt does not need them, and the older replies whose signature
-	// is no longer valid.
+	// Drop the older replies whose signature is no longer valid. From event.LevelConversations on (Weighed), also drop the
+	// replies that came from the cache although this prompt does not need them.
 	return slices.DeleteFunc(replies, func(a export.Answer) bool {
 		isOnlyCached := read.packing.Weighed && !s.wanted[a.MessageID]
 		return isOnlyCached || older[a.MessageID] && a.HasSignedThinking()
@@ -96,7 +101,7 @@ func (s *replySearch) inRuns(ctx context.Context, runs []projection.ThreadRun) (
 				found[i] = replies.found
 				s.cache.put(key, replies)
 			} else if mayBeDeleted(err) {
-				return nil
+				return nil // the run was deleted meanwhile, so its messages get no original replies
 			}
 			return err
 		})
@@ -131,7 +136,7 @@ func authorRuns(ids [][]string, runs []projection.ThreadRun) []projection.Thread
 // inRun reads the step records of one run, and returns the wanted replies. It also lists the ids of the other replies, so that
 // the cache can tell whether its entry fits a later prompt.
 func (s *replySearch) inRun(ctx context.Context, run projection.ThreadRun) (all runReplies, _ error) {
-	for from := event.Offset(1); from < run.Tail && ctx.Err() == nil; { // the first event has the input, with its attachments
+	for from := event.Offset(1); from < run.Tail && ctx.Err() == nil; { // skip RUN_STARTED, whose attachments can be large
 		page, err := s.runs.StepRecords(ctx, run.RunID, from, pageRecords, pageBytes)
 		if err != nil {
 			return all, err

@@ -12,7 +12,7 @@ import (
 type Need struct {
 	// Bytes is the size of the data. The owner of the budget adds the copies that a response needs.
 	Bytes int64
-	// Remote says that the request can wait for another server while it holds the memory.
+	// Remote says that the request can wait for another server, such as the archive, and so can hold the memory for long.
 	Remote bool
 }
 

@@ -22,8 +22,8 @@ const (
 // bulkWrites counts the writes of the whole process, because they share the memory of one kernel.
 var bulkWrites atomic.Int32
 
-// Write writes to a reader, and bounds what the kernel keeps if readers vanish. [LimitUnsent] alone cannot do that, because the
-// bytes on their way to one reader can be megabytes.
+// Write writes to the connection of a client that reads a response, and bounds what the kernel keeps if such readers vanish.
+// [LimitUnsent] alone cannot do that: it does not count the bytes that are sent and not acknowledged, which can be megabytes.
 //
 // If a large write exceeds its deadline, closing the connection resets it. Otherwise the kernel would try for minutes to deliver
 // a response that is incomplete anyway.
@@ -38,7 +38,7 @@ func Write(c *net.TCPConn, b []byte) (int, error) {
 	}
 	n, err := c.Write(b)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		_ = c.SetLinger(0) // a closed connection needs no reset
+		_ = c.SetLinger(0) // this fails if the connection is closed, which then needs no reset
 	}
 	return n, err
 }

@@ -15,12 +15,12 @@ type message struct {
 	role, name string
 	content    []byte // JSON, or nil
 	calls      []call
-	callID     string // of a result
-	errorText  string // of a result
-	encrypted  string
+	callID     string              // of a result
+	errorText  string              // of a result
+	encrypted  string              // its encryptedValue
 	activity   string              // its activityType
 	metadata   []byte              // JSON, or nil
-	isLeftOut  func(part int) bool // nil: no part is
+	isLeftOut  func(part int) bool // whether the part of content with this index must not be exported. nil: all are exported
 }
 
 // call is a tool call of a message.
@@ -69,13 +69,14 @@ func (m *message) set(name string, v []byte) {
 	}
 }
 
-// interrupted reports whether a result stands for one that never came.
+// interrupted reports whether a tool's result is only a placeholder, because the call was interrupted.
 func (m *message) interrupted() bool { return string(field(m.metadata, "interrupted")) == "true" }
 
-// UnansweredSuffix ends the id of a result that stands for a missing one.
+// UnansweredSuffix follows the call's id in the id of a placeholder, which an envelope or a prompt adds for a call without a
+// result.
 const UnansweredSuffix = "-unanswered"
 
-// unfinished reports whether a result does not come from the tool.
+// unfinished reports whether a result does not come from the tool: the call was interrupted, has no result, or was denied.
 func (m *message) unfinished() bool {
 	return m.interrupted() || m.id == m.callID+UnansweredSuffix || string(field(m.metadata, "denied")) == "true"
 }

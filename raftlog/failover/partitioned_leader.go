@@ -26,7 +26,7 @@ const (
 // fault then. A follower is cut off in two cases. It cannot call the leader, for example because of a firewall. Or it is starved:
 // it gets no entries, for example because a wrong MTU lets only small packets pass.
 //
-// Each node runs these steps once in each period of [Contact]:
+// [Contact] calls the leader at a fixed interval, the "period". Each node runs these steps once in each period:
 //
 //  1. A follower that is cut off asks the other voters. If a majority is cut off, it becomes a candidate (not yet in Raft's sense).
 //  2. The leader asks the voters, and transfers its leadership to a candidate.
@@ -94,6 +94,7 @@ func (s *Succession) stuck(ctx context.Context, leader raft.ServerAddress) bool 
 		Commit, LastIndex uint64
 		Exporting         bool
 	}
+	// gob matches fields by name, so the two structs stand for raftlog.Empty and raftlog.Status.
 	err := s.Questions.Ask(ctx, leader, "Status", &struct{ Unused bool }{}, &status)
 	return err != nil || status.Commit < status.LastIndex && !status.Exporting
 }

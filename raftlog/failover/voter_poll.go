@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// This file has what both kinds of failover share: which leader a node follows, and a request about it to all other voters.
+// This file has what [Watch] (for a dead leader) and [Succession] (for a leader that is cut off) share: which leader a node
+// follows, and a request about that leader to all other voters.
 
 // Leader names the leader that the asking node follows.
 type Leader struct {

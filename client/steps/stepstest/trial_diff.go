@@ -22,6 +22,8 @@ type difference struct{ text, advice string }
 
 // difference returns nil if there is none.
 func (c comparison) difference() *difference {
+	// cutOff has the steps that the crash has cut off. The method interrupts tests for NoRepeat, and is not about a run's
+	// interrupts.
 	if slices.ContainsFunc(c.got.cutOff, c.got.interrupts) {
 		// The crash has cut off a step with NoRepeat. That step fails, so the runs may differ.
 		return c.afterInterruption()
@@ -35,6 +37,7 @@ func (c comparison) difference() *difference {
 // afterInterruption looks only at the effects of the steps that were cut off and must not run again.
 func (c comparison) afterInterruption() *difference {
 	for _, e := range c.got.effects {
+		// e.during has the steps whose functions ran at the time of the effect.
 		if slices.ContainsFunc(e.during, c.got.interrupts) && len(c.got.keysOf(e.name)) > len(c.want.keysOf(e.name)) {
 			return &difference{c.counts(e.name, e.line), "The crash has interrupted a step with NoRepeat, and the agent has done " +
 				"its work again. Nobody knows whether such a step had its effect."}
@@ -54,6 +57,7 @@ func (c comparison) inRuns() string {
 		switch text := c.inRun(left[at], want); {
 		case text == "":
 			left = slices.Delete(left, at, at+1)
+		// Only the first run has no name.
 		case want.who == "":
 			return text
 		default:
@@ -131,6 +135,7 @@ func (c comparison) inEffects() *difference {
 			return &difference{text: c.counts(e.name, e.line)}
 		case !slices.Equal(got, want) && c.again != nil && slices.Equal(want, c.again.keysOf(e.name)):
 			// Only the keys differ. That counts if both trials without a crash agree on them, because they are random otherwise.
+			// The message names the line of the call in the user's program: that from got, if it has one.
 			subject := fmt.Sprintf("The effect %q%s has the key", e.name, cmp.Or(c.got.effects.named(e.name).line(), e.line))
 			return &difference{text: c.but(subject, show(without(got, want)[0]), show(without(want, got)[0]))}
 		}
@@ -138,7 +143,8 @@ func (c comparison) inEffects() *difference {
 	return nil
 }
 
-// keysOf returns the keys of an effect in a form that two trials can share.
+// keysOf returns the sorted keys of an effect. It masks the ids in them, which are new in each trial, so that two trials can
+// share them.
 func (r *report) keysOf(name string) []string {
 	keys := r.effects.named(name).keys()
 	for i, key := range keys {

@@ -19,7 +19,8 @@ func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, erro
 	return *viewOf(rd.state, s.Run), nil
 }
 
-// ThreadEnd returns the cursor of [ThreadReader.Thread]. It reads no event, so it never waits for the archive.
+// ThreadEnd returns the cursor from which a reader follows a thread's new events, as [ThreadReader.Thread] does. It reads no
+// event, so it never waits for the archive.
 func (rd *ThreadReader) ThreadEnd(_ context.Context, id event.ThreadID) (event.ThreadCursor, error) {
 	t, err := NewThreadSnapshot(rd.state, id)
 	if err != nil {

@@ -23,10 +23,10 @@ import (
 // lister iterates over the runs that can match a query, in the query's order. It shows one moment: copies from the
 // overlays, and a view of Badger that was opened under the same lock.
 type lister struct {
-	after       stored.StreamID
+	after       stored.StreamID // the cursor: the iteration begins behind this run
 	ascending   bool
 	query       *event.RunQuery
-	lookup      prefixLookup
+	lookup      prefixLookup                    // finds the runs by the query's prefix of run ids or of thread ids
 	changed     map[stored.StreamID]*stored.Run // changed since the last flush: copies; nil if deleted or no match
 	changedSIDs []stored.StreamID               // the keys of changed, in the order of the iteration
 	index       []byte                          // the prefix of Badger's index; each key ends with the stream id
@@ -37,9 +37,12 @@ type lister struct {
 	*stored.View
 }
 
-// newLister chooses the source of the candidates, and takes the snapshot. The caller closes the lister.
+// newLister chooses the source of the candidates, and takes the snapshot. If among is not nil, only the runs whose ids are its
+// keys are looked up, and its values are not used. The caller closes the lister.
 func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) (*lister, error) {
 	l := &lister{after: after, ascending: q.Ascending, query: q, lookup: lookupOf(q), changed: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
+	// few gets the runs with the query's prefix, and the view of Badger in which they were found. If there are too many, or if
+	// they are not looked up, few.view is nil.
 	var few fewRuns
 	var err error
 	switch {
@@ -102,7 +105,8 @@ func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) er
 				}
 			}
 		}
-		// The runs with the prefix were looked up before this lock was taken. They are complete only if no flush has ended since.
+		// The runs with the prefix were looked up before this lock was taken. They are complete only if no flush has ended since,
+		// which is the case if their view is still the latest.
 		if few.view != nil && few.view == s.Latest {
 			l.sids, l.listed = few.sids, true
 			if openOnly(q) {
@@ -159,6 +163,7 @@ func (l *lister) listChildren(s *state.State, caller event.RunID) error {
 		}
 		return err
 	})
+	// From here on the candidates are l.sids, even if it stays empty. Only for a deleted caller, the index is still used.
 	l.listed = !errors.Is(err, event.ErrRunDeleted)
 	if !l.listed || errors.Is(err, event.ErrRunNotFound) { // a caller that is not found has no children
 		return nil

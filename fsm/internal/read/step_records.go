@@ -30,6 +30,7 @@ func (q *stepSearch) done() bool { return q.records <= 0 || q.bytes <= 0 || q.se
 // run calls found with a run's step records, beginning at offset from. It returns the offset at which it stopped.
 func (q *stepSearch) run(ctx context.Context, s *state.RunRead, from event.Offset, found func(event.Record)) (next event.Offset, err error) {
 	next = from
+	// Unlike other reads, EachWhole does not leave out the content of step records.
 	err = s.EachWhole(ctx, from, func(r event.Record) bool {
 		next = r.Offset + 1
 		q.searchBytes -= len(r.Raw)
@@ -46,7 +47,7 @@ func (q *stepSearch) run(ctx context.Context, s *state.RunRead, from event.Offse
 
 // StepRecords returns a run's step records with their content, beginning at offset from. Only writers of the run may get
 // them. It returns at most maxRecords, and stops when maxBytes of raw JSON are reached. It also stops after many other
-// events, so a page can be empty although more follow. After the tail the error is an *event.OffsetOutOfRange.
+// events, so a page can be empty although more follow. If from is beyond the tail, the error is an *event.OffsetOutOfRange.
 func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
@@ -96,6 +97,7 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 			s.Close()
 			return page, true, nil
 		default:
+			// If the run is only in the archive, this prefetches it together with the next runs of the thread.
 			if err = ahead.Before(ctx, s, at.Offset); err != nil {
 				s.Close()
 				break

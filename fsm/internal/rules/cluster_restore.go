@@ -12,17 +12,18 @@ import (
 // The rules for a cluster that is created from a backup. Clients can still have offsets and epochs from after the
 // backup, which the new cluster must not use again. So each restore begins a new era.
 
-// adoptRestoredState gives a new cluster id to a state that came from a backup.
+// adoptRestoredState gives a new cluster id to a state that came from a backup, and removes the old members from the roster,
+// which is the replicated data about the cluster itself.
 func adoptRestoredState(tx *transaction, c *event.Refound) event.Result {
-	r := *tx.state.Roster.Load()
-	r.Members = nil
-	// This flag lets the first leader of the new cluster call beginEra.
-	r.Refounded = r.Level >= event.LevelChanges
+	roster := *tx.state.Roster.Load()
+	roster.Members = nil
+	// This flag makes the first leader of the new cluster call beginEra. Eras exist only from event.LevelChanges on.
+	roster.Refounded = roster.Level >= event.LevelChanges
 	tx.changes.Meta.ClusterID = c.ClusterID
 	tx.effects.WriteString(c.ClusterID)
-	suspendRetention(tx)
-	inheritArchive(tx)
-	return storeRoster(tx, &r)
+	suspendRetention(tx) // otherwise the restored runs could be purged at once
+	inheritArchive(tx)   // the packs in the archive belong to the old cluster
+	return storeRoster(tx, &roster)
 }
 
 const (
@@ -40,16 +41,17 @@ func beginEra(tx *transaction) {
 	// Two restores of one backup should get different era numbers. They can have the same cluster id and the same log until
 	// here, so the step, from 1 to maxEraStep, is a hash that includes the time.
 	step := 1 + xxhash.Sum64(binary.BigEndian.AppendUint64([]byte(tx.changes.Meta.ClusterID), uint64(tx.now)))%maxEraStep
-	r := *tx.state.Roster.Load()
-	r.Refounded = false
-	era := event.Era{Number: r.Era().Number + step, Index: tx.index}
-	if r.Level >= event.LevelLifetimes {
+	roster := *tx.state.Roster.Load()
+	roster.Refounded = false
+	era := event.Era{Number: roster.Era().Number + step, Index: tx.index}
+	if roster.Level >= event.LevelLifetimes {
 		era.Began = tx.now
 	}
-	r.Eras = append(slices.Clip(r.Eras), era)
-	// LostCount is above each epoch that the old cluster can have given out after the backup.
+	roster.Eras = append(slices.Clip(roster.Eras), era)
+	// The old cluster can have given out lock epochs after the backup. LostCount, which is computed from era.Began, is above
+	// them.
 	tx.changes.Meta.LockEpoch = max(tx.changes.Meta.LockEpoch, event.Epoch(era.LostCount()))
-	storeRoster(tx, &r)
+	storeRoster(tx, &roster)
 	tx.changes.SkipChanges(event.Offset(step * changesPerEra))
 	tx.wake.Changes = true
 }

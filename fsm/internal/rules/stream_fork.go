@@ -11,7 +11,8 @@ import (
 // first own offset from the source's log. Nothing is copied. The state counts the forks of each log ([stored.KeySource]). A deleted
 // log keeps its messages until its last fork is deleted.
 
-// branchOff makes s a fork. It determines the offset at which s leaves its source.
+// branchOff makes s a fork. It determines the offset at which s leaves its source. The refusal [event.ForkSource] says that the
+// source does not exist, or, with Gone, that it was deleted.
 func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal, error) {
 	b := &stored.Branch{Source: c.Source, OfRun: c.OfRun, Requested: c.Requested, Sub: c.Sub}
 	var tail event.Offset
@@ -78,7 +79,7 @@ func inherit(s, from *stored.Stream) {
 	}
 }
 
-// countForks stores how many forks read a log.
+// countForks stores how many forks read a log, and adds this change to the state hash (tx.effects).
 func countForks(tx *transaction, sid stored.StreamID, n uint64) {
 	if n == 0 {
 		delete(tx.state.Sources, sid)
@@ -100,7 +101,8 @@ func removeFork(tx *transaction, b *stored.Branch) (*stored.Stream, error) {
 	if n > 0 {
 		return nil, nil
 	}
-	// The last fork is gone. If the source is a deleted run, its records can be removed now.
+	// The last fork is gone. If the source is a deleted run, its records can be removed now: from Badger (Sweep), and from the
+	// archive.
 	if b.OfRun {
 		name, err := tx.state.FindName(event.RunID(b.Source))
 		if err == nil && name.Deleted {

@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// Header is the header of a response that lists the unknown names of its request.
+// Header is the header of a response that lists the unknown names of its request: the query parameters and the fields of the body
+// that the route does not have.
 const Header = "Runlog-Ignored"
 
 const idempotencyKey = "Idempotency-Key"
@@ -76,7 +77,7 @@ func escape(name string) string {
 	return b.String()
 }
 
-// Unknown is the error of a strict request with names that its route does not know.
+// Unknown is the error of a strict request ("Prefer: handling=strict") with names that its route does not know.
 type Unknown struct {
 	route *Route
 	found list
@@ -85,6 +86,7 @@ type Unknown struct {
 // Error lists the unknown names, and those that the route has.
 func (e *Unknown) Error() string {
 	text := "this route does not know " + e.found.String() + ". " + e.route.describe()
+	// The only header that is ever reported is Idempotency-Key, which an append ignores.
 	if e.found.firstIn == inHeader {
 		text += " To make an append safe to repeat, send " + e.route.Producer + "."
 	}

@@ -71,12 +71,13 @@ func connect(ctx context.Context, c *cli.Connection) (*client.Client, roles, err
 	if err != nil {
 		return nil, roles{}, err
 	}
-	if access != nil { // measurements have connections of their own
+	// The measurements send their load without this client, through package load. So that needs the CA and the credential, too.
+	if access != nil {
 		trust, err := trustIn(access, c.Server[0])
 		if err != nil {
 			return nil, roles{}, err
 		}
-		load.Secure(trust, strings.TrimSpace(access.Key+access.Ticket))
+		load.Secure(trust, strings.TrimSpace(access.Key+access.Ticket)) // only one of the two is set
 	}
 	r, err := findRoles(ctx, cl)
 	return cl, r, err

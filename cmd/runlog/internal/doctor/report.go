@@ -58,6 +58,7 @@ func (r *Report) Print(w io.Writer, clean func(string) string) {
 	for _, f := range r.Findings {
 		fmt.Fprintf(w, "%-8s %-*s  %s\n", f.Level, width, f.Subject, clean(f.Text))
 		if f.Next != "" {
+			// The arrow stands under the text: behind the columns of the level (8) and the subject, and their gaps.
 			fmt.Fprintf(w, "%s→ %s\n", strings.Repeat(" ", 8+1+width+2), clean(f.Next))
 		}
 	}
