@@ -20,6 +20,7 @@ var errNoClaim = errors.New("this leader has not become the owner of the cluster
 // FinishBackup ships the last entries of a node that was the leader at [Archive.Close]. Call it when no entry is applied any
 // more, and the log and the state can still be read.
 func (a *Archive) FinishBackup() {
+	// a.interrupted is the leader whose term Close has ended, or nil.
 	if l := a.interrupted.Swap(nil); l != nil {
 		l.finishBackup()
 	}
@@ -59,8 +60,9 @@ func (l *leader) shipRest() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishWithin)
 	defer cancel()
-	// Check that this cluster still owns the folder, because an idle leader may not have read the owner object for hours. A token
-	// that the state does not know is that of another cluster, or of a later leader, which ships these entries itself.
+	// Check that this cluster still owns the folder, because an idle leader may not have checked that for hours. The folder's owner
+	// object has a token of the leader that has written it last. A token that the state does not know is that of another cluster, or
+	// of a later leader, which ships these entries itself.
 	found, err := readOwner(ctx, l.folder)
 	switch {
 	case err != nil:

@@ -19,16 +19,18 @@ const checkOwnerEvery = 10
 // to the folder's owner object (bucket_owner.go). Then it runs all background jobs: the backup, packing, maintenance, indexing and
 // audits. It ends when the archive is switched off, or when the owner object has changed.
 //
+// A pack is an object with the events of ended runs, and its tables are further objects that are made from it.
+//
 // "The setting" is the archive's replicated configuration, which an operator sends. Its SetAt is the log index of that command.
 type session struct {
 	*leader
 	backup *backup.Shipper
 	end    context.CancelFunc
-	// writing is held from the upload of a pack until it has its tables, and during a comparison with a listing. So the
-	// comparison never sees work in progress.
+	// writing is held from the upload of a pack until it has its tables. It is also held while the leader compares the packs in its
+	// state with a listing of the bucket. So that comparison never sees a half-written pack.
 	writing contextLock
 
-	// These channels wake the maintenance rounds (requested, leftovers) and the audit.
+	// These channels wake background jobs early: requested and leftovers start a round of maintenance, and retryAudit the audit.
 	requested  chan struct{} // capacity 1: an operator has sent the setting
 	leftovers  chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
 	retryAudit chan struct{} // capacity 1: ends the pause after a failed audit
@@ -63,7 +65,7 @@ func (s *session) run(ctx context.Context) (owned bool) {
 		return false
 	}
 	work.Go(func() { s.backup.Run(ctx) })
-	work.Go(func() { s.writeOrigin(ctx) })
+	work.Go(func() { s.writeOrigin(ctx) }) // only after a restore: stores which cluster this one has come from
 	work.Go(func() { s.packEndedRuns(ctx) })
 	work.Go(func() { newRounds(s).run(ctx) })
 	work.Go(func() { packIndexer{s}.run(ctx) })
@@ -74,11 +76,12 @@ func (s *session) run(ctx context.Context) (owned bool) {
 
 // becomeOwner claims the folder until it succeeds or ctx ends. It returns the index of the setting at that time.
 func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
-	retry := s.backoff(maxCheckPause)
+	retry := s.backoff(maxCheckPause) // the longest pause, as a multiple of ShipEvery
 	for ctx.Err() == nil {
 		setAt = s.State.Archive().SetAt
 		err := s.claim(ctx, s.backup)
 		s.problems.record(ctx, jobOwner, err)
+		// Record that the leader has acted on this setting, also if the attempt has failed: see [Archive.awaitClaim].
 		s.settingApplied.Store(setAt)
 		if err == nil {
 			return setAt, true
@@ -142,6 +145,7 @@ func (s *session) mayWrite(ctx context.Context) error {
 	if err := s.checkFolder(ctx); err != nil {
 		return err
 	}
+	// If the bucket had locked the owner object, this leader could not write its token yet. Try that again.
 	if err := s.replaceLockedOwner(ctx); err != nil {
 		return err
 	}

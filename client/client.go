@@ -64,8 +64,8 @@ type Client struct {
 	plainStreams
 	tracing
 
-	renewers renewers // of the handles
-	streams  *appendStreams
+	renewers renewers       // renew the leases of this client's handles in the background
+	streams  *appendStreams // carry many concurrent appends in one request; unrelated to plainStreams
 }
 
 // New checks cfg and returns a client. It opens no connection.

@@ -5,12 +5,13 @@ import "math"
 // Era is the time from one restore to the next. A restore loses what came after its backup, but readers can have seen that.
 // So offsets of changes and cursors of threads contain the number of their era. Before the first restore, it is 0.
 //
-// Two restores of one backup get the same number with a chance of 1 in 4,096.
+// A restore raises the number by a hashed step of 1 to 4,096. So two restores of one backup get the same number with a chance
+// of 1 in 4,096.
 type Era struct {
 	Number uint64 // grows with each restore, and differs between restores of one backup
 	Index  uint64 // of its first entry in the Raft log
 	// Began is the time of that entry. It is 0 for a restore below [LevelLifetimes]. Two restores of one backup know nothing of each
-	// other, so only the time can give the later one higher numbers.
+	// other, but the later one must give out higher epochs. So LostCount and CycleOf derive them from this time.
 	Began Time
 }
 
@@ -22,11 +23,13 @@ func (r *Roster) Era() Era {
 	return r.Eras[len(r.Eras)-1]
 }
 
-// LostCount returns a number above all lock epochs and wake generations that were given out after the backup, and that the
-// restore has therefore lost. It assumes less than a million of them a second, and is exact in JavaScript until the year 2255.
-// Apply uses it, so it must stay stable.
+// LostCount returns a number above all lock epochs and wake generations (the counters of the notices to a subscription) that were
+// given out after the backup, and that the restore has therefore lost. It is Began in microseconds, so it assumes less than a
+// million of them a second. It is exact in JavaScript until the year 2255. Apply uses it, so it must stay stable.
 func (e Era) LostCount() uint64 { return uint64(e.Began) * 1000 }
 
+// A cycle is a range of [EpochsPerCycle] epochs: cycle 0 begins with the epoch 1, and cycle 1 with 1,000,000,001. A cluster
+// begins a new cycle when it forgets the ids of deleted runs, and a restore moves the open runs to a much higher one.
 const (
 	// firstRestoredCycle is above the cycles that a cluster reaches by forgetting ids.
 	firstRestoredCycle = 100_000
@@ -40,6 +43,7 @@ const (
 // There are too few cycles to count seconds, so they follow the square root of the run's age. The next cycle comes after 2.4 s
 // for a run that is a day old, and after 45 s for one that is a year old. Apply uses it, so it must stay stable.
 func (e Era) CycleOf(startedAt Time) uint64 {
+	// The age is in milliseconds, and the factor 64 gives the resolution above.
 	root := math.Sqrt(float64(64 * max(0, e.Began-startedAt))) // IEEE 754 gives the same result on each machine
 	return min(firstRestoredCycle+uint64(root), lastRestoredCycle)
 }

@@ -49,7 +49,8 @@ type CreateRun struct {
 	Enqueue, Interrupt bool
 	// StartAt lets the run wait until that time.
 	StartAt Time
-	// SentAt is the caller's clock when it sent StartAt, or 0 if that is not known.
+	// SentAt is the caller's clock when it sent StartAt, or 0 if that is not known. With it, the run does not start too early if
+	// the clocks of the caller and the cluster differ: see [Clock.LogTime].
 	SentAt Time
 	// Limit lets the run wait while too many others have a host. Without a key there is none.
 	Limit Limit
@@ -60,14 +61,15 @@ type CreateRun struct {
 	// If Parent has a retry already, the result is that run.
 	Retry bool
 
-	// Sender is nil in an open cluster.
+	// Sender is the credential of the request. It is nil in a cluster without access control.
 	Sender *Sender
 	// KnowsRetries says that Holder supports retries. Only then can it acquire an existing run that is a retry.
 	KnowsRetries bool
 
 	// TimeoutMs is the time that a new run may take, or 0. With a Caller, it is the time of the call.
 	TimeoutMs int64
-	// DeferOn lets a child wait until Caller has ended. If the set lacks that status, the child is skipped.
+	// DeferOn lets a child wait until Caller has ended. It has the final statuses of Caller after which the child runs. After any
+	// other status, the child is skipped. 0 means an ordinary child.
 	DeferOn StatusSet
 	// Force accepts a Retry although later work may have undone steps of Parent.
 	Force bool
@@ -75,7 +77,8 @@ type CreateRun struct {
 	// those steps finished.
 	Deferred []DeferredChild
 
-	// Job needs Started, and no Holder. The run inherits what it leaves unset.
+	// Job has the settings that a run passes on to its children, its retries and the runs that resume it, such as the priority. It
+	// needs Started, and no Holder. If the new run is one of these, it inherits the settings that the command leaves unset.
 	Job
 }
 
@@ -122,7 +125,8 @@ func (a *Append) Kind() Kind {
 	return KindAppend
 }
 
-// Kind returns the command's number.
+// Kind returns the command's number. CreateRun has gained fields over time, and each group of them has added an encoding with its
+// own number. Kind chooses the oldest encoding that has all the fields in use, so that older nodes can read the command.
 func (c CreateRun) Kind() Kind {
 	switch {
 	case c.Job != Job{}:

@@ -14,13 +14,14 @@ var (
 	ErrQueueFull error = &QueueFull{}
 )
 
-// NotReady: the run still waits, or it is for another agent than the request has named.
+// NotReady refuses a lease for one of three reasons: the run still waits, it is for another agent than the request has named, or
+// it is a retry and the host may not be able to continue one.
 type NotReady struct {
 	// Wait is nil if the agent is the reason.
 	Wait *Wait `json:"wait,omitempty"`
 	// Agent is the name of the run's agent.
 	Agent AgentName `json:"agent,omitempty"`
-	// RetryOf is set if the run is a retry, and the request does not say that its host knows retries.
+	// RetryOf is set if the run is a retry, and the request does not say that its host supports retries.
 	RetryOf RunID `json:"retryOf,omitempty"`
 }
 

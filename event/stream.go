@@ -56,7 +56,8 @@ type Stream struct {
 	Fork *Fork
 	// Gone says that the stream was deleted while forks still read its messages.
 	Gone bool
-	// LastSeq is the largest accepted Stream-Seq. It is empty if none was sent.
+	// LastSeq is the largest accepted value of the header Stream-Seq, by which writers order their appends. It is empty if none
+	// was sent.
 	LastSeq string
 }
 
@@ -65,13 +66,14 @@ type Fork struct {
 	// Source is the name of the stream, or the id of the run if OfRun is set.
 	Source StreamName
 	OfRun  bool
-	// Generation is the source's generation. In a command, it is the generation for which At and a materialised prefix
-	// were computed. It is empty if the state machine computes At.
+	// Generation is the source's generation. In a command, it is the generation that the gateway has read to compute At, and to
+	// copy the beginning of a message in which the fork starts. It is empty if the state machine computes At.
 	Generation Generation
 	// At is the offset of the fork's first own message. If it is nil in a command, this is the source's tail.
 	At *Offset
-	// Requested and Sub are the request's Stream-Fork-Offset and Stream-Fork-Sub-Offset. A repeated request must have
-	// the same values.
+	// Requested and Sub are the position as the request has named it. Requested is the header Stream-Fork-Offset. Sub is
+	// Stream-Fork-Sub-Offset: a number of further messages in a JSON stream, and of further bytes in any other. A repeated request
+	// must have the same values.
 	Requested *Offset
 	Sub       uint64
 }
@@ -83,7 +85,8 @@ type StreamPage struct {
 	Tail       Offset
 	Closed     bool
 	Generation Generation
-	// Next is where the next read begins, if messages were left out. 0: after the last message.
+	// Next is where the next read begins, if the page skips messages, as a filtered read of the change feed does. If it is 0, the
+	// next read begins after the last message.
 	Next Offset
 }
 

@@ -1,6 +1,9 @@
 package event
 
 // A client of the Durable Streams protocol can write to a run as if it were a stream. This file has the commands for that.
+//
+// The messages of such a run are either all bare AG-UI events, or all "records". Here, a record is not a [Record], but TanStack
+// AI's wrapper around an event: {"v":1,"seq":7,"chunk":EVENT}. The run's first event decides the form.
 
 // OpenRunStream is the command for PUT on a run. It creates the run or finds it, and acquires its lease for Holder.
 // *OpenRunStream implements Command. Result.Created reports whether the run is new.
@@ -18,13 +21,13 @@ type OpenRunStream struct {
 	TakeoverMs *int64
 	// Closed says that the request was for a closed stream.
 	Closed bool
-	// Records says that the client reads records. It is used while the run has no events that show this. Then the
-	// cluster also ends the run with records.
+	// Records says that the client reads records. It counts only while the run has no event that shows its form. If the cluster
+	// ends such a run, it writes its own events as records, too.
 	Records  bool
 	Messages RunMessages // of a new run
 	// Key identifies a repeated request: [HashKey], or zero.
 	Key IdempotencyKey
-	// Sender is nil in an open cluster.
+	// Sender is the credential of the request. It is nil in a cluster without access control.
 	Sender *Sender
 }
 
@@ -48,9 +51,9 @@ type AppendRunStream struct {
 //
 // Invariant: they are the result of [ParseMessages].
 type RunMessages struct {
-	// Each event has the raw message, and the header of the event in this message.
+	// In each event, Raw is the whole message, also if that is a record. Header describes the AG-UI event in it.
 	Events []Event
-	// Seqs contains the numbers of the records. It is nil if the messages are bare events.
+	// Seqs has the field seq of each record. It is nil if the messages are bare events.
 	Seqs []uint64
 }
 

@@ -14,6 +14,8 @@ import (
 )
 
 // Host runs one agent for all its sessions. Create it with [New] and serve its [Host.Handler].
+//
+// A session is a conversation of ACP (the Agent Client Protocol), and a turn is the agent's work on one prompt.
 type Host struct {
 	cfg Config
 	log *slog.Logger
@@ -22,14 +24,14 @@ type Host struct {
 
 	agent        *agent
 	sessions     *sessions
-	records      *records
+	records      *records // reads and writes what the cluster stores about each session
 	restorer     sessionRestorer
 	handler      http.Handler
 	activeRuns   activeRuns
 	runningTurns atomic.Int64  // number of running turns
 	unstuckTurns atomic.Int64  // running turns, except those whose agent ignores a stop
 	stopping     atomic.Bool   // true: nothing new begins
-	cycle        atomic.Uint64 // of the last new run. markEarly predicts a new run's first epoch from it: see [event.EpochsPerCycle]
+	cycle        atomic.Uint64 // the last new run's epoch / [event.EpochsPerCycle]; used to guess the next run's first epoch
 
 	spawning sync.Mutex // held while a task is added
 	tasks    sync.WaitGroup
@@ -102,6 +104,7 @@ func (h *Host) Close() {
 	h.spawning.Lock()
 	h.end(errStopped)
 	h.spawning.Unlock()
+	// An idle agent gets time to save its sessions. A working one is killed, because another host may continue its prompt already.
 	h.agent.close(idle)
 	h.tasks.Wait()
 }
@@ -143,6 +146,7 @@ func (h *Host) Asked(method string, params json.RawMessage) func(context.Context
 		SessionID string `json:"sessionId"`
 	}
 	_ = json.Unmarshal(params, &p) // no session has an empty id
+	// The agent uses its own ("native") ids for sessions, not those that clients see.
 	s := h.sessions.findNative(p.SessionID)
 	if s == nil {
 		return func(context.Context) (any, *jsonrpc.Error) { return translation.CancelledAnswer, nil }

@@ -27,6 +27,7 @@ func (h *endpoint) handlePermissionResponse(ctx context.Context, m message) erro
 
 // resumeInterrupt creates the run that resumes an interrupt.
 func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, payload json.RawMessage) error {
+	// The id of an interrupt has the form RUN-ask-…, so it names the run that has raised it.
 	interrupted, ok := interruptedRun(interrupt)
 	if !ok {
 		return nil // there is no such interrupt
@@ -39,22 +40,23 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 		return errNoSession
 	}
 	s := h.sessions.get(run.ThreadID)
-	// The new run is signed with the session's key, which shows later hosts that a host has created it. The key is in the session's
-	// origin, which is read together with its record.
+	// The new run is signed with the session's secret key, which shows later hosts that a host has created it. s.origin() has that
+	// key. It is nil until the session's stored data has been loaded from the cluster.
 	if s.origin() == nil {
 		if _, err := h.records.load(ctx, s); err != nil {
 			return err
 		}
 	}
-	request, err := promptRequestOf(ctx, h.cfg.Client, interrupted)
+	prompt, err := promptRequestOf(ctx, h.cfg.Client, interrupted)
 	if err != nil {
 		return err
 	}
 	next := resumingRunID(interrupted)
-	// The new run names the prompt of its turn, so that the response goes to the client that has sent the prompt.
-	request = cmp.Or(request, &translation.Request{})
-	request.Signature = s.sign(next)
-	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, request)
+	// The new run repeats which session/prompt request has begun the turn, so that the response goes to the client that has sent it.
+	prompt = cmp.Or(prompt, &translation.Request{})
+	prompt.Signature = s.sign(next)
+	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, prompt)
+	// The empty task says that this host knows no more about the run than the log does.
 	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: interrupted, Input: in}, task{})
 	if errors.Is(err, event.ErrInterruptNotPending) {
 		return nil // another client has decided already

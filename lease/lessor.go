@@ -8,6 +8,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file has the leader's table of leases. It uses these terms:
+//
+//   - The (takeover) window is how long a run can be without a live lease before the cluster ends it.
+//   - A verdict is a command that the leader proposes when a time is over, for example to let a lease expire.
+//   - A view ([event.LeaseView]) is what the state machine reports about a run or lock. It is Judged if it can need a verdict.
+//   - An item is the Lessor's entry for such a run or lock.
+//   - A claim is a host's request for work, and an offer is a run's entry among the runs that claims can get.
+//   - A host gives a run back if it cannot continue it. The run fails when no other host is left for it.
+
 // minTimeAfterElection is the minimum time of every lease and window after a change of leader. The holders must first find
 // the new leader before they can renew.
 const minTimeAfterElection = 2 * time.Second
@@ -44,7 +53,7 @@ func New() *Lessor {
 	return l
 }
 
-// Restart starts a leader term. views has all runs and locks that are [event.LeaseView.Judged], and the settings of agents.
+// Restart starts a leader term. views has all runs and locks that can need a verdict, and the settings of agents.
 // Each run and lock gets its full time from now on, at least two seconds, because the new leader does not know how much time
 // has already passed. The claims of the last term are forgotten.
 func (l *Lessor) Restart(views []event.LeaseView) {
@@ -61,7 +70,7 @@ func (l *Lessor) Restart(views []event.LeaseView) {
 		}
 		it := newItem(v, l.start(), minTimeAfterElection)
 		l.items[it.name] = it
-		l.offer(it, v, 0)
+		l.offer(it, v, 0) // 0: its host is not known to have died
 		l.watchGivenBack(it.offer, max(ms(it.leaseMs), minTimeAfterElection))
 		l.schedule(it)
 	}
@@ -126,10 +135,12 @@ func (l *Lessor) change(v *event.LeaseView) {
 		it.change(v, l.start())
 	default:
 		// The change matters to claims. Take the run's offer out with its old state, and add a new one with the new state.
-		slept, picked := it.sleeps(), it.promised()
+		// pickedBy is the waiting claim to which the run was promised, or nil.
+		slept, pickedBy := it.sleeps(), it.promised()
+		// If the run's host has died, company is the number of runs that could have caused that death. Otherwise it is 0.
 		company := l.retract(it, v)
 		if v.Epoch != it.epoch {
-			l.claims.recordHost(it, v, picked)
+			l.claims.recordHost(it, v, pickedBy)
 		}
 		it.change(v, l.start())
 		// The run needed no host while it slept, so its takeover window starts again now.
@@ -216,8 +227,8 @@ func (l *Lessor) RemainingLock(lock event.LockName) (time.Duration, bool) {
 }
 
 // Due returns at most limit verdicts that are due now, earliest first: [event.LapseLease], [event.ExpireRun],
-// [event.EnforceCancel] and [event.LapseLock], and then [event.FailGivenBack]. The caller must set MaxBytes. A verdict is not
-// returned again before Answered is called for it.
+// [event.EnforceCancel] and [event.LapseLock], and then [event.FailGivenBack]. The caller must set the field MaxBytes in those
+// that have it. A verdict is not returned again before Answered is called for it.
 func (l *Lessor) Due(limit int) []event.Command { return l.due(limit, l.now) }
 
 // DueAnyway is like Due, but returns only verdicts that need no counted time: cancels of runs without a holder.
@@ -236,8 +247,11 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 		case at > now: // the lease was renewed after it was queued
 			it.key = at
 			heap.Fix(&l.deadlines, 0)
-		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is checked again
-		case verdict == event.KindLapseLease && l.readyRuns.holders.deferExpiry(it): // the same
+		// The next two cases have no body: their calls put the verdict off, and the loop then looks at the heap again. postpone does
+		// so for a window that is or was paused, or whose run a claim has picked. deferExpiry lets the lease end after those of runs
+		// that are more likely to have crashed the same host.
+		case verdict == event.KindExpireRun && l.postpone(it):
+		case verdict == event.KindLapseLease && l.readyRuns.holders.deferExpiry(it):
 		default:
 			// A held run with a takeover window of 0 normally ends as soon as its lease expires. But if its window would be
 			// paused, for example because a host for it is alive, only the lease expires, and the run can be taken over.

@@ -18,6 +18,7 @@ type binaryPartUpgrader struct {
 // upgrade returns a binary part in the current form, or nil if the attachment is already there in that form. For other
 // parts, and for a part with neither data nor a URL, isBinary is false.
 func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary bool) {
+	// scan.Member returns a field's raw JSON, and keyBytes the decoded text of a JSON string.
 	if string(keyBytes(scan.Member(part, "type"))) != "binary" {
 		return nil, false
 	}

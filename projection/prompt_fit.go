@@ -12,8 +12,11 @@ import (
 // Some content is pinned, which means that it is sent even above the limit: the files of the newest user message, and the
 // reasoning of the newest group. Pinned content is taken out of its group before the texts are cut, and the files are put back
 // afterwards. Files also have a separate budget in bytes.
+//
+// A prompt is normally made from the transcript. But a model's reply can also be stored as the model has sent it, with its
+// reasoning ([export.Answer]). The prompt then has this original instead of the transcript's messages: the reply is "restored".
 
-// fitPrompt returns the groups that a prompt keeps.
+// fitPrompt returns the groups that a prompt keeps. replies are the replies that the prompt can restore.
 func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []messageGroup {
 	w := providerWriter(p.Format)
 	if !p.Weighed {
@@ -33,10 +36,11 @@ func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []mes
 	return p.withinFileBudget(s, kept, groups)
 }
 
-// withSentReasoning returns a copy of the groups in which the field reasoning has only what the prompt sends in addition to the
-// groups' messages. That is the reasoning of restored replies, which are sent as the model has written them: see [export.Answer].
-// One reply can span several groups. Its last group gets all its reasoning, because keeping that group can restore the whole reply.
+// withSentReasoning returns a copy of the groups for measuring the prompt. In the copy, the field reasoning has only the
+// reasoning that restored replies add to the prompt. One reply can span several groups. Its last group gets all its reasoning,
+// because keeping that group can restore the whole reply.
 func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answer) []messageGroup {
+	// lastGroups has a key for each restored reply. The backward walk sets its value at the first group of that reply that it meets.
 	out, lastGroups := slices.Clone(groups), make(map[string]*messageGroup, len(replies))
 	for _, a := range replies {
 		lastGroups[a.MessageID] = nil
@@ -55,6 +59,7 @@ func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answe
 				last, lastGroups[id] = &out[i], &out[i]
 			}
 			for _, m := range g.reasoning {
+				// Anthropic's format sends signed reasoning with the group's messages anyway, so restoring does not add it.
 				if isExported := p.Format == EnvelopeAnthropic && m.hasProviderData(); !isExported {
 					last.reasoning = append(last.reasoning, m)
 				}
@@ -112,8 +117,9 @@ func (g messageGroup) withFiles() messageGroup {
 
 // withinFileBudget replaces the oldest files by short texts that name them, until the other files fit into [maxFileBytes].
 //
-// It never replaces the files of the newest user message. Nor does it replace the files that an envelope with the same limit
-// would keep: some providers accept more than the budget, and their chats must not lose these files.
+// It never replaces the files of the newest user message. Nor does it replace the files that would stay if the conversation were
+// shortened to the same limit without the rules of this file, as an envelope is. Some providers accept more than the budget, and
+// their chats must not lose these files.
 func (p Packing) withinFileBudget(s promptSizer, kept, all []messageGroup) []messageGroup {
 	excess := total(kept, s.fileBytes) - maxFileBytes
 	if excess <= 0 {
@@ -122,7 +128,7 @@ func (p Packing) withinFileBudget(s promptSizer, kept, all []messageGroup) []mes
 	protected := make(map[string]bool)
 	for _, g := range p.fit(s.providerWriter, all) {
 		for _, m := range g.messages {
-			if m.kind == contentJSON {
+			if m.kind == contentJSON { // a list of content parts, which can include files
 				protected[m.id] = true
 			}
 		}

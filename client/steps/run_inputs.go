@@ -23,7 +23,9 @@ func FirstInput(ctx context.Context) (input json.RawMessage, err error) {
 		return nil, err
 	}
 	x := s.execution
-	if x.openSteps.enter(s, "") == nil { // the run does not leave its host during the read
+	// A host releases a run in which no step works. To prevent that, count the read as an open step without a name. If enter
+	// fails, for example because the agent has returned, the read goes on without this protection.
+	if x.openSteps.enter(s, "") == nil {
 		defer x.openSteps.exit(s, "")
 	}
 	if !x.resumesInterrupt {
@@ -53,7 +55,7 @@ func declaredInput(ctx context.Context) (json.RawMessage, error) {
 		s.execution.logger.Warn("runlog: an agent gets only the fields of a decision", "error", err)
 		return own, nil
 	}
-	// Join the raw JSON fields of both inputs, so that their values keep their bytes.
+	// Join the raw JSON fields of both inputs, so that their values keep their bytes. The first run's messages are never copied.
 	var all []string
 	resuming := gjson.ParseBytes(own)
 	given := resuming.Map()
@@ -67,7 +69,7 @@ func declaredInput(ctx context.Context) (json.RawMessage, error) {
 	for name, value := range resuming.ForEach {
 		all = append(all, name.Raw+":"+value.Raw)
 	}
-	return json.RawMessage("{" + strings.Join(all, ",") + "}"), err
+	return json.RawMessage("{" + strings.Join(all, ",") + "}"), err // any other error of FirstInput is returned here
 }
 
 // inputOf returns the RunAgentInput of the run of ctx, or nil.

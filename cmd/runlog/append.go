@@ -146,16 +146,18 @@ func (a *appender) send(ctx context.Context, in io.Reader, t *cli.Terminal) erro
 func (a *appender) createRun(ctx context.Context, batch []eventfile.Entry) error {
 	a.create = false
 	id, thread := a.cmd.RunID, event.ThreadID(a.cmd.Thread)
-	// Check the batch here against the grammar, as if it began a new strict run. Such a run has used no id yet.
+	// Check the batch here against the grammar, as if it began a new strict run. Such a run has used no id of a message or call
+	// yet, and may start an id again after its end (Reuse).
 	walk := event.NewWalk(event.Progress{}, event.Rules{
 		Strict: true, Reuse: true, Run: id, Thread: cmp.Or(thread, event.ThreadID(id)), Used: func(event.IDHash) bool { return false },
 	})
 	for i := range batch {
 		if reason := walk.Take(&batch[i].Event.Header); reason != "" {
+			// The batch is invalid as a beginning. That is an error only if the run does not exist yet.
 			if _, err := a.cl.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}}); errors.Is(err, event.ErrRunNotFound) {
 				return &event.InvalidEvent{Index: i, Reason: reason}
 			}
-			break // the batch can continue a run that exists
+			break // the batch may continue a run that exists, so the cluster decides
 		}
 	}
 	run, err := a.cl.CreateRun(ctx, client.NewRun{RunID: id, ThreadID: thread, Started: new(false)})
@@ -177,6 +179,7 @@ func (a *appender) append(ctx context.Context, batch []eventfile.Entry) (client.
 	done, err := a.cl.Append(ctx, b)
 	var taken *event.ProducerFenced
 	for a.cmd.Producer == "" && errors.As(err, &taken) && !errors.Is(err, client.ErrOutcomeUnknown) {
+		// If the old producer has written batches, a repeated command with the new one would write them again.
 		a.producer, a.resumable = sharedProducer(taken.CurrentProducerEpoch), a.resumable && a.events == 0
 		done, err = a.cl.Append(ctx, b)
 	}
@@ -264,7 +267,7 @@ const (
 )
 
 // sharedProducer returns one of the shared ids with an epoch above the given one. The epoch grows with the time, and its
-// random part keeps calls apart that start together.
+// random part, of up to 2^24 µs (17 s), gives different epochs to calls that start together.
 func sharedProducer(above uint64) event.Producer {
 	return event.Producer{
 		ID:    event.ProducerID(sharedPrefix + strconv.Itoa(rand.N(sharedProducers))),

@@ -55,7 +55,9 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	stderr := t.Err // the worker has its own queue, and can live longer than its parent
+	// queueLog replaces t.Err by a queue, so that a blocked log does not stop this process. The worker must get the real standard
+	// error, because it has its own queue, and can live longer than its parent.
+	stderr := t.Err
 	log := textLogger(queueLog(t, textLogger))
 	prefix, err := c.prefix(ctx, cl)
 	if err != nil {
@@ -78,7 +80,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		})
 	}
 	// This is the parent. It locks the host's name with a client that gives up soon, so that it can log why it waits.
-	brief, err := c.Client()
+	lockClient, err := c.Client()
 	if err != nil {
 		return err
 	}
@@ -86,9 +88,10 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		log.Warn("this host shares its sessions with all hosts that have the same agent and prefix, and no --workspace. "+
 			"Give each sandbox its own --workspace", "agent", c.Agent, "prefix", prefix)
 	}
-	stdout := logqueue.New(t.Out, func(io.Writer, uint64) {}) // it often is the same pipe as the log
+	// Standard output often is the same pipe as the log, so it gets a queue, too. The empty function ignores dropped lines.
+	stdout := logqueue.New(t.Out, func(io.Writer, uint64) {})
 	parent := process.Parent{
-		Name: host.InWorkspace(c.Name, c.workspace()), Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: brief,
+		Name: host.InWorkspace(c.Name, c.workspace()), Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: lockClient,
 		WorkerArgs: c.workerArgs, WorkerLog: stderr, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
 			fmt.Fprintf(stdout, "ready http://%s\n", addr)

@@ -19,6 +19,7 @@ func Index(b []byte, pattern string) int {
 		if string(b[i:i+len(pattern)]) == pattern {
 			return i
 		}
+		// A false match: skip the following bytes at which the first two bytes of the pattern cannot begin.
 		i += withoutPair(b[i+1:min(i+wordScanBytes, len(b))], pattern[0], pattern[1])
 	}
 }
@@ -29,8 +30,9 @@ func withoutPair(b []byte, first, second byte) (n int) {
 	firsts, seconds := ones*uint64(first), ones*uint64(second)
 	for ; n+9 <= len(b); n += 8 {
 		word := b[n : n+9 : n+9]
+		// Compare 8 positions at once. Byte k of differs is zero if word[k] is first and word[k+1] is second.
 		differs := (binary.LittleEndian.Uint64(word) ^ firsts) | (binary.LittleEndian.Uint64(word[1:]) ^ seconds)
-		if (differs-ones)&^differs&highs != 0 { // one of its bytes is zero
+		if (differs-ones)&^differs&highs != 0 { // the usual bit trick for "one of its bytes is zero"
 			break
 		}
 	}

@@ -12,7 +12,8 @@ import (
 // flush store that frame, so that no node compresses the event again. "Framed" here always means such a zstd frame.
 //
 // A [Chunk] has the records that a run got since the last flush. Ordinary records are in its buffer Buf, and Starts has the position
-// of each. A framed record has an entry in Starts, too, but no bytes in Buf. The chain is the rolling hash over a run's records.
+// of each. A framed record has an entry in Starts, too, but no bytes in Buf. The chain is the rolling hash over a run's
+// records. A segment is the value in Badger that stores consecutive records.
 
 // framedRecord is a record whose event arrived as a zstd frame. Such records are large. So each has its own memory,
 // and is not copied when its chunk grows.
@@ -23,11 +24,11 @@ type framedRecord struct {
 }
 
 // AddFramedRecord is [Overlay.AddRecord] for an event that is also there as a frame of zstd. The flush stores that frame, and
-// does not compress the event again. It must not change until then.
+// does not compress the event again. The caller must not change frame until then.
 func (o *Overlay) AddFramedRecord(r *LogHead, epoch event.Epoch, t event.Time, raw, frame []byte) {
 	c := chunkOf(o, r)
 	record := append(appendRecordHeader(nil, epoch, t, len(raw)), raw...)
-	countRecord(o, r, record)
+	countRecord(o, r, record) // also advances r.Chain
 	c.framed = append(c.framed, framedRecord{len(c.Starts), record, r.Chain})
 	c.Starts = append(c.Starts, uint32(len(c.Buf)))
 	o.frames[c] = append(o.frames[c], frame)
@@ -43,6 +44,7 @@ func (c *Chunk) framedBefore(n int) int {
 // chainAfter returns the chain after record i, given the one before it. A framed record is large, so its chain is not computed
 // again.
 func (c *Chunk) chainAfter(i int, before uint64) uint64 {
+	// unframed returns the bytes in Buf, and a framed record has none.
 	if record := c.unframed(i, i+1); len(record) > 0 {
 		return chainNext(before, record)
 	}

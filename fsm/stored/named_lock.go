@@ -43,7 +43,7 @@ func decodeLock(b []byte) (*Lock, error) {
 }
 
 // LockView returns what the lessor, the loop on the leader that expires leases, must know of a lock. The lessor treats it like the
-// lease of a run, so the name is in Run, and a free lock counts as ended.
+// lease of a run, so the name is in Run, and a free lock counts as ended. Renewed makes the lease time begin with this view.
 func LockView(name event.LockName, l *Lock) event.LeaseView {
 	v := event.LeaseView{Run: event.RunID(name), Lock: true, Ended: l.free(), Epoch: l.Epoch, Holder: l.Holder, LeaseMs: l.LeaseMs, Renewed: true}
 	if !l.free() {

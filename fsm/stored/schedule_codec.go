@@ -20,8 +20,8 @@ type Schedule struct {
 	ScheduleProgress
 }
 
-// ScheduleProgress changes at each time of a schedule. It has a key of its own, because an input can be large. Its times are
-// times of day: see [event.Clock].
+// ScheduleProgress changes each time the schedule is due. It has a key of its own, so that the settings, whose input can be
+// large, need not be written again. Its times are times of day: see [event.Clock].
 type ScheduleProgress struct {
 	// Next is the first time that was neither used nor skipped. If it is 0, the leader must compute the first one after Since.
 	Next event.Time
@@ -30,7 +30,7 @@ type ScheduleProgress struct {
 	LastRun event.RunID
 	// Version is the index of the last log entry that has changed the schedule.
 	Version uint64
-	// Skipped is how many times in a row got no run.
+	// Skipped counts the consecutive due times for which no run was created.
 	Skipped uint64
 }
 
@@ -58,7 +58,7 @@ func ScheduleKeys(id event.ScheduleID) (settings, progress []byte) {
 // In version 2, the settings end with retainMs varint, and the progress with the number of skipped times uvarint.
 func (s *Schedule) EncodeSettings() []byte {
 	var e Encoder
-	e.B = s.Append([]byte{scheduleVersion})
+	e.B = s.Append([]byte{scheduleVersion}) // Append comes from the embedded plan, and writes only that
 	e.Text(string(s.Owner.Key))
 	e.Flag(s.Owner.Revocable)
 	e.Flag(s.Paused)

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// ImportStore imports an export, which is the whole state in a snapshot or a backup, into a new database beside the present one. It
-// verifies that the state is complete, and also returns the part of it that is kept in memory.
-func ImportStore(at Placement, present string, r io.Reader) (st *Store, res Resident, err error) {
-	if st, err = nextStore(at, present); err != nil {
+// ImportStore imports an export, which is the whole state in a snapshot or a backup, into a new database beside the one in the
+// directory presentDir. It verifies that the state is complete, and also returns the part of it that is kept in memory.
+func ImportStore(at Placement, presentDir string, r io.Reader) (st *Store, res Resident, err error) {
+	if st, err = nextStore(at, presentDir); err != nil {
 		return nil, res, err
 	}
 	err = st.load(r)
@@ -29,14 +29,14 @@ func ImportStore(at Placement, present string, r io.Reader) (st *Store, res Resi
 	return st, res, nil
 }
 
-// nextStore makes an empty store beside the one in directory present. After db-3 comes db-4.
-func nextStore(at Placement, present string) (*Store, error) {
+// nextStore makes an empty, writable store beside the one in presentDir. After db-3 comes db-4.
+func nextStore(at Placement, presentDir string) (*Store, error) {
 	if at.InMemory {
 		return newStore("", false, at.Log)
 	}
-	n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(present), "db-"))
+	n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(presentDir), "db-"))
 	if err != nil {
-		return nil, fmt.Errorf("directory %s: %w", present, err)
+		return nil, fmt.Errorf("directory %s: %w", presentDir, err)
 	}
 	dir := filepath.Join(at.Dir, fmt.Sprintf("db-%d", n+1))
 	if err := os.RemoveAll(dir); err != nil { // of a restore that failed
@@ -51,6 +51,7 @@ func (st *Store) load(r io.Reader) error {
 	batch := st.NewWriteBatch()
 	defer batch.Cancel()
 	err := readExport(r, func(key, value []byte) error {
+		// The first byte of a key is its prefix, and replicated lists the prefixes of the replicated state.
 		if key[0] == keyMeta || strings.IndexByte(string(replicated), key[0]) >= 0 {
 			return batch.Set(key, value)
 		}

@@ -26,17 +26,19 @@ type Asker func(ctx context.Context, thread event.ThreadID, interruptID string) 
 // fixedValues has the values of a new run after the caller's grants were applied to its request.
 type fixedValues struct {
 	run    event.RunID     // the run to which the values were applied
-	values event.FixedRuns // of the request and of the grants
-	given  event.FixedRuns // of the grants, without onBusy
-	// limitFrom is the index of the first permission that must allow the caller to choose a limit: see checkQueueing. If a
-	// grant has fixed the limit, this is the permission after the grant's own.
+	values event.FixedRuns // what the request has chosen, together with what the grants fix
+	given  event.FixedRuns // only what the grants fix, without onBusy
+	// Choosing a limit needs special rights, which checkQueueing checks for each permission from the index limitFrom on. It is 0 if
+	// the request has chosen the limit. If the ticket (permission 0) has fixed it, it is 1: the frontend has chosen nothing, so
+	// only the key and its creator need these rights.
 	limitFrom int
 	// priorityFrom is the same for the priority.
 	priorityFrom int
 }
 
 // FixRun gives a new run the values that the caller's grants fix, or returns a [*Forbidden]. onBusy is as in the request, or
-// empty. A caller with such grants can create a run only after this call.
+// empty. It also stores the values in the request's [Caller] for later checks. A caller with such grants can create a run only
+// after this call.
 func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted Asker) error {
 	ctx := c.Request.Context()
 	who := creatorOf(c.Request)
@@ -75,6 +77,7 @@ func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, findInterrupted
 func fixChild(c *Caller, cmd *event.CreateRun) error {
 	thread := event.CallerThread(cmd.Thread)
 	choices := fixedRuns(c, event.MayWrite, thread)
+	// The retry of a child gets its values from the failed child.
 	if choices == nil || cmd.Retry {
 		return nil
 	}
@@ -116,7 +119,8 @@ func FixesOnBusy(r *http.Request, thread event.ThreadID) bool {
 	return slices.ContainsFunc(grants, func(runs *event.FixedRuns) bool { return runs.OnBusy != "" })
 }
 
-// creatorOf returns the caller whose grants can fix values. An open node applies those of a ticket, too.
+// creatorOf returns the caller whose grants can fix values. A node without access control ("open") has no verified caller. It
+// still applies the values in the request's ticket.
 func creatorOf(r *http.Request) *Caller {
 	if who := Of(r.Context()); who != nil {
 		return who
@@ -175,6 +179,7 @@ func choose(choices [][]*event.FixedRuns, permission int, f fixedValues) (_ fixe
 	return f, firstErr
 }
 
+// with returns f with the values of one more grant, or an error if they conflict.
 func (f fixedValues) with(grant *event.FixedRuns) (_ fixedValues, err error) {
 	if f.values, err = joinValues(f.values, grant); err == nil {
 		f.given, err = joinValues(f.given, &event.FixedRuns{Agent: grant.Agent, Limit: grant.Limit, Priority: grant.Priority, Metadata: grant.Metadata})

@@ -27,8 +27,9 @@ type Cluster interface {
 	Backup(ctx context.Context, w io.Writer) error
 	// Retention returns how long ended runs are kept, according to this node's state.
 	Retention() event.Retention
-	// Erasure says where the content can still be that was deleted up to a log index. 0 means the last one that this node
-	// has applied, and a later one is [ErrFutureIndex]. With start, the nodes and the archive erase that content now.
+	// Erasure reports where copies of deleted content can still be. It covers the deletions up to a log index. Index 0 means the
+	// last entry that this node has applied, and an index above that entry gives [ErrFutureIndex]. With start, the nodes and the
+	// archive erase those copies now.
 	Erasure(ctx context.Context, index uint64, start bool) (event.Erasure, error)
 	// Ready returns the readiness checks of this node and their results.
 	Ready() []Check
@@ -38,7 +39,7 @@ type Cluster interface {
 type Members struct {
 	ClusterID string   `json:"clusterId"`
 	Leader    string   `json:"leader"` // a node id; empty while there is no leader
-	Level     uint64   `json:"level"`  // of commands that all members support
+	Level     uint64   `json:"level"`  // the version of the commands that all members support
 	Nodes     []Member `json:"nodes"`
 	// ComparedIndex is the log entry at which the responding node last compared all states.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
@@ -111,6 +112,7 @@ func (api *API) addNode(c *gin.Context) error {
 		return o.Err
 	}
 	access.Audited(c, spec.ID)
+	// An operator may add any node. A node may add only itself.
 	if err := access.Of(c.Request.Context()).Joins(spec.ID); err != nil {
 		return err
 	}

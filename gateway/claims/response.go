@@ -29,9 +29,9 @@ const (
 // maxRunIDs limits the runs of a branch that a response names. A thread can have very many runs without messages.
 const maxRunIDs = 500
 
-// stayMs is how long a host may keep a run that only waits for children. That saves a replay when the next child ends. Such
-// a run uses no slot of its host or of its limit. But it uses one in the concurrency of its agent, so the runs of an agent
-// with a concurrency setting cannot stay.
+// stayMs is for a run that only waits for its children. Normally its host releases it, and a host replays it when a child ends.
+// To save that replay, the host may keep the run for stayMs. The kept run uses no slot of its host or of its concurrency limit.
+// But it would use a slot of its agent's concurrency setting, so the runs of an agent with that setting cannot stay.
 const stayMs = 60_000
 
 // claimedRun is one run in the response to a claim.
@@ -42,7 +42,8 @@ type claimedRun struct {
 	Messages    json.RawMessage `json:"-"`                  // see encodeResponse
 	RunIDs      []event.RunID   `json:"runIds,omitempty"`   // of the branch of Messages
 	Metadata    json.RawMessage `json:"metadata,omitempty"` // {} if the run has none
-	// These are empty lists if the host need not read the run's step records, and absent otherwise.
+	// Records are the run's own step records, and Earlier the steps that it continues from earlier runs. Both are [] if there are
+	// certainly none, which saves the host a request. Otherwise they are absent, and the host reads them itself.
 	Records json.RawMessage `json:"records,omitempty"`
 	Earlier json.RawMessage `json:"earlier,omitempty"`
 }
@@ -55,7 +56,7 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 		runs[i] = claimedRun{Claimed: got.Runs[i], ExpiresInMs: leaseMs}
 	}
 	if len(runs) == 0 {
-		got.waited = 0
+		got.waited = 0 // WaitedMs is about leases, and there are none
 	}
 	ctx, cancel := context.WithTimeout(c.Request.Context(), time.Duration(leaseMs)*time.Millisecond/beginningsShare)
 	defer cancel()
@@ -72,9 +73,11 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 	clock.Now = got.Now
 	// The other fields of the response let the host relate its own clock to the cluster's:
 	//   - Now is the log's time, and Clock the time of day, which can be behind it.
-	//   - Leaps is how far the log's time has jumped between the terms of leaders.
+	//   - Leaps is the sum of the jumps of the log's time at changes of the leader. That much time may not really have passed.
 	//   - WaitedMs says that the leases began at least this long after the request was sent.
 	//   - Skipped is how far tests have moved the clock of a test node.
+	//
+	// The embedded confirmationRequest is not about time: it lists expired leases whose takeover the host must confirm.
 	rest := struct {
 		Now      event.Time `json:"now,omitempty"`
 		Clock    event.Time `json:"clock,omitempty"`
@@ -149,7 +152,9 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 	var page event.Page
 	var runIDs []event.RunID
 	input, messages := []byte("{}"), []byte(nil)
+	// Folds.Answer runs the function within the node's limits for projections, and reserves memory until free is called.
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+		// Read one record from offset 0: the RUN_STARTED, which has the input.
 		if page, err = api.Runs.Records(ctx, first, 0, 1, 1); err != nil || len(page.Records) == 0 {
 			return nil, cmp.Or(err, event.ErrOffsetOutOfRange)
 		}
@@ -164,9 +169,9 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 			return nil, err
 		}
 		defer release()
-		short := wanted.summary.Of(branch, roster.HadConversations(firstHead.StartedAt))
-		if size := short.Transcript.Size(); size-len(input) <= wanted.messageBytes && short.NextSummary(wanted.summary.Limits) == nil {
-			messages = projection.AppendHistory(make([]byte, 0, size), short.Transcript)
+		summarized := wanted.summary.Of(branch, roster.HadConversations(firstHead.StartedAt))
+		if size := summarized.Transcript.Size(); size-len(input) <= wanted.messageBytes && summarized.NextSummary(wanted.summary.Limits) == nil {
+			messages = projection.AppendHistory(make([]byte, 0, size), summarized.Transcript)
 			runIDs = runIDsOf(&branch)
 		}
 		return messages, nil
@@ -209,6 +214,7 @@ func sizeOf(ids []event.RunID) (bytes int) {
 
 // hasNoSteps reports whether a run certainly has no step records, and continues no steps of other runs.
 func (api *API) hasNoSteps(ctx context.Context, r *claimedRun, first event.Record) bool {
+	// With a tail of 1, the run has only the record first.
 	if r.Tail != 1 || r.RetryOf != "" || event.IsStepRecord(first.Raw) {
 		return false
 	}

@@ -69,21 +69,24 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 	if cmd.Steal {
 		access.Audited(c, string(id))
 	}
-	free := func() bool {
+	isFree := func() bool {
 		run, err := api.runs.RunHead(c.Request.Context(), id)
 		return err != nil || run.Ended || run.Lease == nil || run.Lease.State != event.LeaseStateHeld
 	}
 	watch := api.runs.Watch(id)
 	defer watch.Close()
-	res, err := api.acquire(c, cmd, wait, watch, free)
+	// While somebody else has the lease, acquire waits. It proposes the command again when a change wakes it and isFree says so.
+	res, err := api.acquire(c, cmd, wait, watch, isFree)
 	if err != nil {
+		// If the lease is still held, the error also says for how long.
 		return heldFor(err, func() (time.Duration, bool) { return api.leases.LeaseRemaining(id) })
 	}
-	a := leaseResponse{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open, SkippedMs: api.clock.Skipped(res.Run)}
+	// SkippedMs is only for tests that move the node's clock: see [Clock.Skipped].
+	granted := leaseResponse{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open, SkippedMs: api.clock.Skipped(res.Run)}
 	if left, ok := api.leases.LeaseRemaining(id); ok {
-		a.ExpiresInMs = min(left.Milliseconds(), cmd.LeaseMs) // less if the request was repeated
+		granted.ExpiresInMs = min(left.Milliseconds(), cmd.LeaseMs) // less if the request was repeated
 	}
-	return response.Value(c, http.StatusOK, a)
+	return response.Value(c, http.StatusOK, granted)
 }
 
 // parseAcquire reads an acquisition's body into cmd.
@@ -95,6 +98,7 @@ func (api *leaseAPI) parseAcquire(c *gin.Context, cmd *event.AcquireLease) (wait
 	if err != nil {
 		return 0, err
 	}
+	// terms reads the fields holder, leaseMs and waitMs, which the acquisition of a lock has, too.
 	cmd.Holder, cmd.LeaseMs, wait = api.terms(o)
 	// With retries: true, the host says that it can continue the retry of a failed run.
 	cmd.Agent, cmd.KnowsRetries = event.AgentName(o.ID("agent")), o.Flag("retries", false)

@@ -21,6 +21,7 @@ type Freshness struct {
 
 // FreshnessOf reads the freshness that a request requires.
 func FreshnessOf(q *request.Query) Freshness {
+	// OneOf takes the parameter's name, its default, and then the allowed values.
 	f := Freshness{
 		linearizable: q.OneOf("consistency", "local", "local", "linearizable") == "linearizable",
 		Offset:       q.Offset("minOffset"),
@@ -74,7 +75,7 @@ func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {
 		if err := s.Log.WaitApplied(ctx, f.index); err != nil {
 			return behind(ctx, err)
 		}
-		raise(&s.writes.state, f.index) // later reads need not wait for this index again
+		raise(&s.writes.state, f.index) // record that the state has this index, so later reads need not wait for it
 	}
 	if f.Offset != nil && id != "" {
 		return s.waitTail(ctx, id, *f.Offset)
@@ -88,8 +89,8 @@ func (s *State) Freshen(ctx context.Context) error {
 	return s.Settle(ctx, "", Freshness{linearizable: true})
 }
 
-// HasLevel reports whether all members of the cluster support a level. Before it says no, it makes sure that this node is not
-// behind.
+// HasLevel reports whether all members of the cluster support a level, which is a version of the replicated commands. Before it
+// says no, it makes sure that this node is not behind.
 func (s *State) HasLevel(ctx context.Context, level event.Level) (bool, error) {
 	if s.Runs.Roster().Level >= level {
 		return true, nil
@@ -170,7 +171,8 @@ func (s *State) bounded(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeoutCause(ctx, s.Wait, response.ErrUnavailable)
 }
 
-// behind replaces the error of a wait that ended because of the time limit, not because of the client.
+// behind marks err as response.ErrUnavailable if the time limit of [State.bounded] has ended ctx: this node could not catch up in
+// time. Other errors, such as that of a client that has gone, stay as they are.
 func behind(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), response.ErrUnavailable) {
 		return fmt.Errorf("%w: %w", response.ErrUnavailable, err)

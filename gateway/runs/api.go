@@ -45,7 +45,8 @@ type Reader interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	// Asker returns the run that has raised an interrupt in a thread, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
-	// EndOfJob returns the newest run of the independent job to which the interrupted run belongs, or "" if there is none.
+	// EndOfJob is for a thread that has several independent branches ("jobs"). It returns the newest run of the job to which the
+	// interrupted run belongs, or "" if there is none.
 	EndOfJob(ctx context.Context, thread event.ThreadID, interrupted event.RunID) (event.RunID, error)
 	// Watch subscribes to the changes of a run.
 	Watch(id event.RunID) flow.Watch
@@ -55,7 +56,7 @@ type Reader interface {
 	// page. If q.Cursor did not come from Runs, the error is event.ErrBadCursor.
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	// Fold computes a projection from the events before at, or from all events if at is nil. offset is the
-	// number of the run's events that it used. The earlier runs of the scope come first.
+	// number of the run's events that it used. If scope is a thread or a branch, its earlier runs come first.
 	// The caller owns the fold.
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
 	// Roster returns the level that all members support.
@@ -186,6 +187,7 @@ func (api *API) listRuns(c *gin.Context) error {
 	if err := api.State.Settle(ctx, "", fresh); err != nil {
 		return err
 	}
+	// Summaries are projections, so a list with them must also wait for one of the node's slots for folds.
 	respond := api.Folds.Value
 	if sel.Summary {
 		respond = api.Folds.FoldedValue
@@ -286,5 +288,6 @@ func retainPatch(o *request.Object) *event.RetainPatch {
 	if !o.Sent("retainMs") {
 		return nil
 	}
+	// Term reads a retention time: milliseconds, or -1 for ever.
 	return &event.RetainPatch{Ms: o.Term("retainMs")}
 }

@@ -11,18 +11,19 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 )
 
-// Config names the parts of a node that the protocol needs. Fields can be nil only if their comment says so.
+// Config names the parts of a node that the Durable Streams protocol needs. Fields can be nil only if their comment says so.
 type Config struct {
 	Log   replica.Log
 	State *replica.State
 	Live  *flow.Live
-	Plain Plain
+	Plain Plain // reads the plain streams, which are not runs
 	Runs  runStates
 	// RunStreams reads the runs as streams. If nil, runs are not served as streams.
 	RunStreams RunStreams
-	// Changes are served as the stream _runs. If nil, that stream does not exist.
+	// Changes is the feed of changes to all runs. It is served as the stream _runs. If nil, that stream does not exist.
 	Changes *replica.Changes
-	// Subscriptions are those of the control routes. If nil, there are no control routes.
+	// Subscriptions reads the durable consumers of streams. Clients manage them through the protocol's "control routes". If nil,
+	// these routes do not exist.
 	Subscriptions Subscriptions
 	// WebhookTargets lists the addresses that webhooks may use in addition to public ones.
 	WebhookTargets WebhookTargets
@@ -41,10 +42,13 @@ type runStates interface {
 
 // New returns the protocol's API.
 func New(cfg *Config) *API {
+	// A stream's name can stand for a plain stream, for the feed of changes, or for a run. all has one part for each.
 	all := &streams{plain: &plainStreams{cfg.Plain, cfg.Log, cfg.State}, changes: cfg.Changes}
 	if cfg.RunStreams != nil {
 		all.runs = &runStreams{cfg.RunStreams, cfg.Runs, cfg.Log, cfg.State, cfg.MinLease, cfg.AppendSizes}
 	}
+	// The control routes have two parts with the same state: one for the subscriptions, and one for their wakes, which are the
+	// notices of new messages.
 	subscriptions := subscriptionState{cfg.Subscriptions, cfg.State, cfg.Log}
 	control := &subscriptionAPI{subscriptions, wakeAPI{subscriptions}, cfg.WebhookTargets}
 	return &API{streams: all, replica: cfg.State, reads: &reads{etags{cfg.State, cfg.Plain}, cfg.Live, cfg.LongPoll, cfg.Window}, control: control.control}

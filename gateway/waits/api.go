@@ -17,7 +17,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// API serves the waits of runs. All fields are required.
+// API serves hosts whose runs wait: for a time, for a message in the thread's queue, or for a call, which is a child run. All
+// fields are required.
 type API struct {
 	Waits Node
 	Runs  Reader
@@ -45,7 +46,8 @@ type Node interface {
 // Reader is the part of a node's own state that has the runs.
 type Reader interface {
 	runs.RetryPlanner
-	// OutrunCalls returns the calls of a failed run that have lost a race. Its retry does not continue their children.
+	// OutrunCalls returns the calls of a failed run that have lost a race: the agent waited for the first of several steps, and went
+	// on without these. Its retry does not continue their children.
 	OutrunCalls(ctx context.Context, retry event.RunID) ([]event.CallID, error)
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
@@ -60,6 +62,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/runs/:runId/inbox", access.Run(event.MayWrite), api.readInbox)
 	route(http.MethodPost, "/v1/runs/:runId/calls", access.Run(event.MayWrite), api.call)
 	route(http.MethodGet, "/v1/runs/:runId/first-input", access.Run(event.MayRead), api.getFirstInput)
+	// "place" is the API's word for the run's slot in its concurrency limit.
 	route(http.MethodPost, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setSlot)
 	route(http.MethodDelete, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setSlot)
 }
@@ -112,6 +115,7 @@ func (api *API) heldRun(ctx context.Context, h host) (event.Run, error) {
 // respond sends what build returns. The response counts against the memory budget, because it can be large.
 func (api *API) respond(c *gin.Context, build func(context.Context) ([]byte, error)) error {
 	var b []byte
+	// Folds.Answer calls the function within the budget, and reserves the returned bytes until free is called.
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
 		b, err = build(ctx)
 		return b, err

@@ -39,24 +39,24 @@ type callRequest struct {
 
 // call is POST /v1/runs/{runId}/calls. It creates the children that do not exist, and responds with the state of all.
 func (api *API) call(c *gin.Context) error {
-	h, err := hostOf(c)
+	writer, err := hostOf(c)
 	if err != nil {
 		return err
 	}
 	ctx := c.Request.Context()
-	b, err := request.ReadEvents(c)
+	body, err := request.ReadEvents(c)
 	if err != nil {
 		return err
 	}
-	defer b.Free()
-	caller, err := api.freshHeldRun(ctx, h)
+	defer body.Free()
+	caller, err := api.freshHeldRun(ctx, writer)
 	if err == nil {
 		err = mayCall(ctx, &caller)
 	}
 	if err != nil {
 		return err
 	}
-	wanted, err := parseCalls(c, b.In, &caller)
+	wanted, err := parseCalls(c, body.In, &caller)
 	if err == nil {
 		err = api.create(ctx, &caller, wanted)
 	}
@@ -137,8 +137,9 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
 		c.child.TakeoverMs = window
 	}
-	// A deferred child cannot have metadata. The exception is the field in which a client package says which fields of a typed
-	// input were not set. That field moves into the child's RUN_STARTED, where a copy of the child keeps it.
+	// A deferred child cannot have metadata, because a retry of its caller copies the child without it. One field is an exception:
+	// if the input is a typed object, JSON loses which of its fields were not set, so the client package lists them under
+	// [event.UnsetKey]. That field moves into the child's RUN_STARTED, which the copy keeps.
 	if c.child.Metadata = o.Raw("metadata", gjson.Result.IsObject, "an object"); c.child.Metadata != nil && c.child.DeferOn != 0 {
 		given := gjson.ParseBytes(c.child.Metadata).Map()
 		if unset, ok := given[event.UnsetKey]; ok && len(given) == 1 {
@@ -155,7 +156,7 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 	return c
 }
 
-// childOf returns what all children of a run have in common.
+// childOf returns what all children of a run have in common. With CallerEpoch, Apply refuses a host that has lost the caller.
 func childOf(caller *event.Run) event.CreateRun {
 	return event.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
 }
@@ -184,8 +185,8 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []callReque
 			}
 			continue
 		}
-		// The child exists, because the host repeats its request or replays the run. Then its state counts, also if this request
-		// has a fault.
+		// The child can exist already, if the host repeats its request or replays the run. Then the call gets that child's state,
+		// even if parseCall has found an invalid field in this request.
 		if id, ended, err := api.Waits.Called(ctx, c.child.Thread); id != "" && err == nil {
 			c.refused = nil
 			// The caller is the retry of a failed run, and finds an ended child. If that child had failed, it is retried, too.
@@ -261,7 +262,8 @@ func (api *API) addState(ctx context.Context, c *event.Call, size *int) error {
 	return err
 }
 
-// addOutcome adds the result of the ended run that decides a call.
+// addOutcome copies the result or the failure of the ended run c.RunID into the call. That run is the child, or a later run that
+// has continued the child's work.
 func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	run, err := api.Runs.Run(ctx, c.RunID)
 	if err != nil {
@@ -303,7 +305,8 @@ func timedOut(c *event.Call, message, code string) {
 	c.Cause = fmt.Appendf(nil, `{"name":"TimeoutError","message":%q,"code":%q}`, message, code)
 }
 
-// callEnd returns when a run has ended its call. For an interrupted child, this is when the cluster closed its interrupts.
+// callEnd returns when a run has ended its call. A child with the status "waiting" has stopped at an interrupt, and its call goes
+// on until the cluster closes that interrupt. The cluster then sets UpdatedAt.
 func callEnd(run *event.Run) event.Time {
 	if run.Status == event.StatusWaiting {
 		return run.UpdatedAt
@@ -313,6 +316,7 @@ func callEnd(run *event.Run) event.Time {
 
 // lastRecord returns the step record directly before the terminal event of a run, or nil.
 func (api *API) lastRecord(ctx context.Context, run *event.Run) ([]byte, error) {
+	// Read at most one record. The limit of 1 byte does not cut it.
 	last, err := api.Runs.StepRecords(ctx, run.RunID, *run.TerminalOffset-1, 1, 1)
 	if err != nil || len(last.Records) == 0 {
 		return nil, err

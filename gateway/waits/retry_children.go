@@ -12,7 +12,8 @@ import (
 )
 
 // retriedCaller is the retry of a failed run that had called children. The retry makes the same calls again, and then retries
-// the children that had failed.
+// the children that had failed. The exception is a call that had lost a race: the agent waited for the first of several steps,
+// and went on without this one.
 type retriedCaller struct {
 	api    *API
 	run    *event.Run
@@ -49,10 +50,12 @@ func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event
 	if err != nil || slices.Contains(outrun, event.CallOf(key)) {
 		return 0, err
 	}
+	// The caller's first record, its RUN_STARTED, has the options of its retry.
 	first, err := c.api.Runs.Records(ctx, c.run.RunID, 0, 1, 1)
 	if err != nil {
 		return 0, err
 	}
+	// The option RetryKept also runs those failed steps again whose failures a normal retry keeps.
 	retry := runs.Retry
 	if event.RetryNoteOf(first.Records[0].Raw).RetryKept {
 		retry = runs.RetryKept

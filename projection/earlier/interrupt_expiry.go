@@ -17,6 +17,8 @@ import (
 // withRenewedExpiry returns the content of a step record for a retry. Each interrupt that has expired between writtenAt, the record's
 // time, and retriedAt gets its original duration again, counted from retriedAt.
 func withRenewedExpiry(content []byte, writtenAt, retriedAt event.Time) []byte {
+	// rewritten calls a function for each field of an object, and gives the field the value that it returns. renew is that
+	// function for a note: it changes only the field "interrupt".
 	renew := func(name string, interrupt []byte) []byte {
 		expiresAt := event.TermsOf(interrupt).ExpiresAt
 		if name != "interrupt" || expiresAt <= writtenAt || expiresAt > retriedAt {

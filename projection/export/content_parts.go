@@ -31,6 +31,7 @@ func textPart(s string) part { return part{kind: "text", text: s} }
 
 // parts returns the content without blank texts, which providers reject. The error of a result is its last text.
 func (m *message) parts() []part {
+	// all[0] is the content if that is a string, and blank if it is a list. So len(all)-1 is the index of the next list element.
 	all := []part{textPart(text(m.content))}
 	elements := scan.Elements(m.content)
 	for v, ok := elements.Next(); ok; v, ok = elements.Next() {
@@ -38,6 +39,7 @@ func (m *message) parts() []part {
 		p.leftOut = m.isLeftOut != nil && m.isLeftOut(len(all)-1)
 		all = append(all, p)
 	}
+	// Add the error unless the text has it already. Without an error, errorText is "", which every text contains.
 	if !strings.Contains(all[0].text, m.errorText) {
 		all = append(all, textPart("Error: "+m.errorText))
 	}

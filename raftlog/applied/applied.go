@@ -39,8 +39,8 @@ type Log struct {
 	store raft.LogStore
 
 	mu    sync.Mutex
-	keep  uint64
-	until time.Time
+	keep  uint64    // the first index that [Log.Keep] has asked for
+	until time.Time // when that request expires
 }
 
 // NewLog returns a reader of store.
@@ -76,7 +76,8 @@ func (l *Log) Keep(index uint64) {
 	l.keep, l.until = index, time.Now().Add(keepFor)
 }
 
-// Needed returns the first entry that [Log.Keep] asks for, or the highest number if it asks for none.
+// Needed tells the compaction of the log where to stop. It returns the first index that [Log.Keep] asks for, or math.MaxUint64 if
+// it asks for none.
 func (l *Log) Needed() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,6 +21,7 @@ func (r *repair) falseAlarm(ctx context.Context) bool {
 	r.log.Warn("no other node can help: checking whether the state is really damaged")
 	applied, err := r.cfg.VerifyState(ctx)
 	if err == nil {
+		// The state must also match the node's log and snapshots, so that the node can start with it.
 		err = r.intactData.fits(applied)
 	}
 	if err != nil {

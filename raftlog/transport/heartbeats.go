@@ -11,6 +11,7 @@ import "github.com/hashicorp/raft"
 // The response to a heartbeat says only that the node knows no later term. This needs no main loop: Raft stores a term
 // before it votes in it. Raft gets the heartbeat afterwards, like a message that was slow.
 type Heartbeats struct {
+	// Matching is the wrapped transport. It has the channel from which Raft's main loop reads, and pass sends to that channel.
 	*Matching
 	term    func() uint64 // returns the stored term
 	waiting chan raft.RPC // the heartbeat that Raft gets next

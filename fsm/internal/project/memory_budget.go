@@ -26,7 +26,8 @@ func reserveFold(ctx context.Context, kind projection.Kind, to event.Offset, run
 	return reserve(ctx, bytes, runs[0])
 }
 
-// bytesOf returns an upper bound for the size of that many records of a run.
+// bytesOf returns an upper bound for the size of a run's first records. A tool result is the largest event, so each record counts
+// with MaxResultBytes, but the sum cannot exceed the size of the whole run.
 func bytesOf(s *state.RunRead, records event.Offset) int64 {
 	return min(int64(s.Bytes), int64(records)*event.MaxResultBytes)
 }
@@ -34,6 +35,7 @@ func bytesOf(s *state.RunRead, records event.Offset) int64 {
 // reserve waits for the memory of a read that begins with the run first. The budget also needs to know whether the read goes to
 // the archive. Only the first run is checked for that, because older runs go to the archive earlier.
 func reserve(ctx context.Context, bytes int64, first *state.RunRead) error {
+	// Small reads do not count against the budget.
 	if bytes <= memory.SmallBytes {
 		return nil
 	}

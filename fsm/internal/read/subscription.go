@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
+// A subscription is a durable consumer of the Durable Streams protocol: the cluster wakes it, for example with a webhook, when
+// its streams have new messages. A webhook can also watch for runs that are ready for a host.
+
 // SubscriptionReader returns the state of subscriptions on this node, which can be behind the committed state. It can
 // be called from any goroutine.
 type SubscriptionReader struct {
@@ -48,7 +51,7 @@ func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
 	return woken
 }
 
-// ReadyWebhooks returns the subscriptions to ready runs, except those for paused agents.
+// ReadyWebhooks returns the webhook subscriptions that watch for ready runs instead of streams, except those for paused agents.
 func (rd *SubscriptionReader) ReadyWebhooks() (all []event.Subscription) {
 	rd.state.Mu.RLock()
 	defer rd.state.Mu.RUnlock()

@@ -10,9 +10,12 @@ import (
 
 // The rules for retries. A retry is a new run that continues a failed run in the same thread.
 //
-// It takes the failed run's position in the thread's queue. Messages that were queued behind the failed run, and that no host has
-// seen, are older than the retry but run after it: see [event.Await.Retry] and inTurnOrder in package project. A forced retry can also
-// "pass" later runs that were idle, which means that they have no step, no tool call and no reply. These runs are ignored from then on.
+// The retry takes the failed run's position in the thread's queue. For example, run A fails while message B is queued behind
+// it, and no host has seen B. The retry of A is then newer than B, but runs first: see [event.Await.Retry] and inTurnOrder in
+// package project.
+//
+// A forced retry can also "pass" later runs that were idle, which means that they have no step, no tool call and no reply.
+// These runs are ignored from then on.
 //
 // A queued run that resumes an interrupt blocks the retry, because the cluster has already accepted its decision.
 
@@ -47,8 +50,8 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	if !result.Created || err != nil {
 		return result, err
 	}
-	// after.Waiting is the oldest open message behind the failed run that no host has got. Unless it is still queued, it got
-	// its turn when that run failed. Now it must wait again, for the end of the retry.
+	// after.Waiting is the oldest open message behind the failed run that no host has got. If it is still queued (Unheard), it
+	// waits anyway. Otherwise it got its turn when that run failed, and must now wait again, for the end of the retry.
 	if after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
 		r := writableRun(tx, after.Waiting)
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
@@ -96,14 +99,17 @@ func markPassed(tx *transaction, runs []event.RunID) error {
 	return nil
 }
 
-// passedByRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it.
+// passedByRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it. That run is
+// only delayed, unlike the runs of markPassed.
 func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
 	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }
 
-// overridesDismissal reports whether the retry r may repeat the failed run's decision on interrupt i, although a queued message has
-// cancelled i in the meantime: see [dismissInterrupts]. That is allowed if no host has seen the message, or if the retry passes the
-// message's run. started is the retry's first event.
+// overridesDismissal is for this case: a run has resumed the interrupt i with a decision, and has failed, so i has opened
+// again. Then a queued message has got its turn and cancelled i: see [dismissInterrupts]. Now the retry r repeats the decision.
+//
+// It reports whether that is allowed: if no host has seen the message, or if the retry passes the message's run. started is the
+// retry's first event.
 func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	// by is the run of the message that has cancelled the interrupt.
 	by, gone, err := existingRun(tx, i.Answerer)
@@ -112,8 +118,8 @@ func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *store
 		return false, err
 	case state.IsUnclaimedMessage(by):
 		return true, nil
-	// A host has seen the message. So the decision must be in the retry's first event, and that event must list the message's
-	// run as passed.
+	// A host has seen the message. So the decision must be in the retry's first event (r.Tail is still 0 then), and that event must
+	// list the message's run as passed.
 	case r.Tail > 0, !slices.Contains(event.PassedBy(started), by.ID):
 		return false, nil
 	}

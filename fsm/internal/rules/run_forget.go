@@ -8,6 +8,10 @@ import (
 
 // A deleted run leaves a tombstone: its id, and its position in its thread. These rules remove tombstones after their
 // time. In stored names, a "place" is such a position.
+//
+// The leader proposes each removal (a verdict), and the rule checks again that it is due. tx.effects and tx.effect add the
+// change to the state hash. The cycle in it is the range of epochs for new runs, which keeps a run with a reused id apart from
+// the old one.
 
 // forgetRun frees the id of a deleted run.
 func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
@@ -18,7 +22,7 @@ func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
 	stored.ForgetName(tx.changes, id, n)
 	tx.effects.Write(n.SID[:])
 	tx.effect(tx.changes.Meta.Forgetting.Cycle)
-	recordErasure(tx) // an id can name a person
+	recordErasure(tx) // an id can name a person, so its copies in files must be erased later, too
 	return event.Result{}, nil
 }
 

@@ -38,9 +38,9 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 		return event.Result{Run: r.View()}, nil
 	}
 	// The holder acquires the existing run. If it gets a new lease, the request's takeover window replaces the old one.
-	_, again := r.AcquiredBy(c.Key)
+	_, isRepeated := r.AcquiredBy(c.Key)
 	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key, KnowsRetries: c.KnowsRetries})
-	if again || c.TakeoverMs == nil || result.Refusal != nil || err != nil {
+	if isRepeated || c.TakeoverMs == nil || result.Refusal != nil || err != nil {
 		return result, err
 	}
 	r = tx.changes.Runs[r.SID] // the copy that has the lease
@@ -69,6 +69,7 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *st
 	}
 	caller, refusal, err := checkCall(tx, c)
 	if refusal == nil && err == nil {
+		// A retry can also be refused because of the failed run's deferred children, of which it gets copies.
 		refusal, err = checkCopies(tx, c, retried)
 	}
 	if refusal != nil || err != nil {
@@ -115,7 +116,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 			return event.Result{}, err
 		}
 	}
-	leaseChanged(tx, r, true)
+	leaseChanged(tx, r, true) // true: a lease of the run counts as just renewed
 	// c.Waits says that the command has options for a claim, such as an agent. Announce the run if a host can get it at once.
 	if c.Waits() && checkReady(tx, r, r.Agent()) == nil && !paused(tx, r) {
 		tx.announce(event.ChangeReady, r)
@@ -132,7 +133,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	}
 	// A retry continues the children of the failed run, and gets copies of its deferred children.
 	if retried != nil && err == nil {
-		callChanged(tx, r.Thread)
+		callChanged(tx, r.Thread) // matters only if the retried run is itself a child
 		if err = takeOverCalls(tx, r); err == nil {
 			err = deferAgain(tx, r, retried, c.Deferred)
 		}
@@ -150,6 +151,7 @@ func planEnding(tx *transaction, r *stored.Run, c *event.CreateRun, retried *sto
 		if retried != nil {
 			from := retried.Dispatch.OrZero()
 			inheritFrom(d, from)
+			// Work is the run with which the chain of retries and resumes began.
 			d.Work, d.Forced = from.Work, c.Force
 		} else if c.DeferOn != 0 {
 			d.DeferOn, d.Await = c.DeferOn, event.Await{Caller: true}
@@ -175,12 +177,13 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	switch protects, err := state.ProtectsApproval(tx.state, r, tx.state.InterruptsOf); {
 	case err != nil:
 		return event.Result{}, err
-	// A run with an approval for r's interrupt waits behind the thread's oldest open run. Only that interrupt keeps the
-	// approved tool call from being replaced meanwhile.
+	// r has raised an interrupt for a tool call, and the run with the approval still waits in the thread's queue. Without r's
+	// interrupt, the approved tool call could be replaced meanwhile. The refusal names the thread's oldest open run.
 	case protects:
 		return refuse(&event.RunActive{ActiveRunID: tx.state.OpenRuns.InThread(r.Thread)[0].ID}), nil
 	}
-	// dropEvidence deletes the run, and first cancels the interrupts whose tool it may have run. false: this is no purge.
+	// dropEvidence deletes the run. Its records can be the only proof that an approved tool has run, so dropEvidence first cancels
+	// those interrupts. false: a user deletes the run, and not the end of its retention time (a purge).
 	return dropEvidence(tx, r, false)
 }
 

@@ -7,6 +7,9 @@ import (
 
 // Apply writes its changes into the active overlay, which is in memory. A "cut" freezes that overlay, and begins a new one. The
 // flusher then writes the frozen overlay to Badger, and drops it.
+//
+// A "log" here is the records of one run or plain stream, not the Raft log. A [stored.StreamID] (SID) is its internal id, and a
+// chunk is the records that it got between two cuts.
 
 // layers contains everything that a lookup searches, the newest first: the changes since the last cut, the changes
 // that the flusher is writing, recently used data, and Badger. A lookup must hold the state's lock, shared or
@@ -18,14 +21,14 @@ type layers struct {
 	Active *stored.Overlay
 	Frozen *stored.Overlay // nil if everything except Active is flushed
 	Cache  *Cache
-	recent recentChunks
+	recent recentChunks  // flushed records that stay in memory for live tails
 	Store  *stored.Store // nil after the machine is closed
 
 	// Latest is a view of what Store has below Frozen and Active. All reads of Badger use it.
 	Latest   *stored.View
 	Flushed  uint64           // applied index of Latest
-	names    stored.NameIndex // proves which runs and threads Latest lacks; only the flusher changes it
-	applying bool             // Apply has the lock: see fetch
+	names    stored.NameIndex // confirms a "not found" for a run or thread in Latest; only the flusher changes it
+	applying bool             // Apply has the lock, so a lookup may wait for the disk: see [layers.fetch]
 }
 
 // Overlays returns the overlays, the newest first.
@@ -61,6 +64,8 @@ func (l *layers) Drop(names stored.NameIndex) {
 	// o.Written is the view that the flusher has opened after it wrote the overlay.
 	l.Latest.Retire()
 	l.Latest, l.names = o.Written, names
+	// Runs and streams each have two maps: from the public name to the internal id, and from that id to the head. A nil head means
+	// that the run or stream was deleted.
 	for id, n := range o.Names {
 		l.Cache.names.Add(id, n)
 	}
@@ -81,13 +86,14 @@ func (l *layers) Drop(names stored.NameIndex) {
 			l.Cache.streams.Remove(sid)
 		}
 	}
-	for fp, t := range o.Heads {
-		l.Cache.Threads.Add(fp, *t)
+	// Heads has the heads of threads, and Places says which run is at a position of a thread.
+	for thread, head := range o.Heads {
+		l.Cache.Threads.Add(thread, *head)
 	}
 	for at, p := range o.Places {
 		l.Cache.positions.Add(at, p)
 	}
-	l.Cache.Pending.flushed(o)
+	l.Cache.Pending.flushed(o) // updates the cached pending interrupts
 	// Live tails will read the flushed records next, so these stay in memory, except those of deleted ("doomed") logs.
 	for s, c := range o.Chunks {
 		l.recent.add(s, c)
@@ -117,7 +123,7 @@ func (l *layers) ChunksOf(s stored.StreamID) MemoryChunks {
 // View returns a view of Badger's current content. The caller closes it.
 func (l *layers) View() *stored.View { return l.Latest.Hold() }
 
-// MemoryPair returns the value that the overlays have for a key of [stored.Overlay.SetPair].
+// MemoryPair looks up a raw Badger key in the overlays. It finds only keys that were written with [stored.Overlay.SetPair].
 func (l *layers) MemoryPair(key []byte) (value []byte, ok bool) {
 	for _, o := range l.Overlays() {
 		if value, ok := o.Pairs[string(key)]; ok {
@@ -157,7 +163,8 @@ func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Pr
 	return all, nil
 }
 
-// ResetCaches empties the caches. From now on, recent records can have recentBytes. The caller must hold the lock exclusively.
+// ResetCaches empties the caches, and limits the flushed records in memory to recentBytes. The caller must hold the lock
+// exclusively.
 func (l *layers) ResetCaches(recentBytes int) {
 	l.Cache, l.recent = newCache(), recentChunks{limit: recentBytes}
 }

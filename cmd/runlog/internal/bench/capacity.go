@@ -115,7 +115,9 @@ func (c *capacityCmd) openRuns(ctx context.Context, cl *client.Client, r roles) 
 		run := fmt.Sprintf("%s-%d", prefix, i)
 		body := fmt.Appendf(nil, `[{"type":"RUN_STARTED","threadId":%q,"runId":%q},{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}`, run, run)
 		for k := range c.Events - 2 {
-			at := (i*c.Events + k) * 1_000_003 % (1 << 20) // different parts of the text, because nodes compress runs
+			// Nodes compress runs, so the events must not repeat each other. A large prime scatters them over the MiB of text.
+			at := (i*c.Events + k) * 1_000_003 % (1 << 20)
+			// benchDelta(1) is an event with one character. So the delta fills the event up to about c.Size bytes.
 			body = fmt.Appendf(body, `,{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"%s"}`, text[at:at+max(c.Size-len(benchDelta(1))+1, 1)])
 		}
 		if err := conn.Do(load.Request("POST", r.leader, eventsPath(run), jsonHeader, append(body, ']'))); err != nil {
@@ -131,7 +133,8 @@ func (c *capacityCmd) appends(ctx context.Context, cl *client.Client, r roles) e
 	return c.steady(ctx, cl, r.leader, 16, c.Rate, benchPrefix())
 }
 
-// steady appends single events to one run for each writer, rate in a second together.
+// steady appends single events for c.For. Each writer has its own run and connection, and together they send rate events a
+// second.
 func (c *capacityCmd) steady(ctx context.Context, cl *client.Client, addr string, writers, rate int, prefix string) error {
 	ops, every := make([]load.Op, writers), time.Duration(writers)*time.Second/time.Duration(rate)
 	for i := range ops {
@@ -174,8 +177,8 @@ func (c *capacityCmd) readers(ctx context.Context, cl *client.Client, r roles) e
 
 // meter reads what the nodes use. The follower is the one with the readers.
 type meter struct {
-	leader, follower int // process ids
-	data             string
+	leader, follower int    // process ids
+	data             string // the follower's state directory
 }
 
 func newMeter(nodes []supervise.Node, r roles) (*meter, error) {

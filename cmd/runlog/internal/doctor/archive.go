@@ -14,6 +14,8 @@ import (
 
 // This file checks the archive: whether this machine reaches the bucket, and what the cluster reports about it. The bucket has packs,
 // which contain the events of ended runs, and the continuous backup, which begins at a base (a copy of the state).
+//
+// The arguments of r.add are the severity, the subject, what the operator should do, and the finding as a format with its values.
 
 const (
 	// lagLimit is the loss of writes that the backup promises not to exceed.
@@ -24,7 +26,7 @@ const (
 	bucketTimeout = 10 * time.Second
 )
 
-// NoBucket reports why the node's settings give no store. If the node runs, it usually has credentials in its own
+// NoBucket reports why no bucket can be opened with the node's settings. If the node runs, it usually has credentials in its own
 // environment, which this process lacks.
 func NoBucket(r *Report, running bool, cause error) {
 	if running {
@@ -98,7 +100,7 @@ func checkNodeArchive(ctx context.Context, r *Report, node client.Config) {
 	if err != nil {
 		return
 	}
-	if status, err := cl.Archive(ctx); err == nil { // Ready reports a node that does not respond
+	if status, err := cl.Archive(ctx); err == nil { // another check reports a node that does not respond
 		archiveProblem(r, &status)
 	}
 }

@@ -34,14 +34,15 @@ type layoutEvent struct {
 type runExtent struct {
 	id          string // as recorded; can be empty
 	first, last int    // positions of its events
-	// inside is the run that was open at its start, if some of its events do not show that they are its own.
+	// inside is the run that was open around this one when an event without a sign of its run was given to this one. Otherwise it
+	// is nil.
 	inside *runExtent
 }
 
 // chatHint is for a file that may be from another program.
 const chatHint = "to bring in a chat, append RUN_STARTED with its messages as the input and RUN_FINISHED in one request"
 
-// errNotAGUI is the error for such a file if its objects have a type, too.
+// errNotAGUI is for a file from another program whose objects have a field "type", but none of AG-UI's types.
 var errNotAGUI = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; " + chatHint)
 
 // readLayout reads a whole stream. It stops at the first error.
@@ -72,7 +73,7 @@ func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
 // call that the run has begun. [layout.complete] is the second pass, and assigns the others.
 type layoutBuilder struct {
 	layout
-	current  *runInProgress             // the run of the last such event
+	current  *runInProgress             // the run of the last event that has clearly shown its run
 	previous event.Type                 // of the last event
 	named    map[string]*runInProgress  // the latest run with each id
 	subjects map[subject]*runInProgress // the messages and calls of runs that have not ended
@@ -93,22 +94,22 @@ type subject struct {
 
 func (s *layoutBuilder) add(e eventfile.Entry) {
 	var (
-		run *runInProgress
-		p   = layoutEvent{line: int32(e.Line), end: isEnd(e)}
+		run   *runInProgress
+		entry = layoutEvent{line: int32(e.Line), end: isEnd(e)}
 	)
 	// The first event of a file starts a run, whatever its type.
 	if e.Header.Type == event.TypeRunStarted || s.current == nil {
 		run = s.start(e)
 	} else if run = s.byName(e); run == nil {
-		run, p.ambiguous = s.bySubject(e.Header)
+		run, entry.ambiguous = s.bySubject(e.Header)
 	}
 	if run != nil {
-		p.run = &run.runExtent
-		if !p.ambiguous {
+		entry.run = &run.runExtent
+		if !entry.ambiguous {
 			s.current, run.last = run, len(s.events)
 		}
 	}
-	s.events, s.previous = append(s.events, p), e.Header.Type
+	s.events, s.previous = append(s.events, entry), e.Header.Type
 	s.trackSubjects(e)
 }
 

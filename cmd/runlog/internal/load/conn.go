@@ -109,6 +109,7 @@ func (c *Conn) readResponse() error {
 	if err != nil {
 		return err
 	}
+	// In "HTTP/1.1 200 OK", the status is in the bytes 9 to 11.
 	if len(line) < 12 {
 		return fmt.Errorf("status line %q", line)
 	}
@@ -151,7 +152,7 @@ func (c *Conn) header() (length int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if len(line) <= 2 {
+		if len(line) <= 2 { // only CRLF: the end of the header
 			break
 		}
 		if len(line) > len(contentLength) && bytes.EqualFold(line[:len(contentLength)], contentLength) {
