@@ -11,7 +11,8 @@ import (
 // entryBytes is about the memory that an entry of the cache needs without its data.
 const entryBytes = 256
 
-// blockCache is an LRU cache for blocks of packs, with a limit in bytes. It is not safe for concurrent use.
+// blockCache is an LRU cache for blocks of packs, the objects in which the bucket stores archived runs. It has a limit in
+// bytes. It is not safe for concurrent use.
 type blockCache struct {
 	blocks       simplelru.LRUCache[fsm.Block, []byte]
 	bytes, limit int
@@ -19,6 +20,7 @@ type blockCache struct {
 
 func newBlockCache(limit int) *blockCache {
 	c := &blockCache{limit: limit}
+	// The library can limit only the number of entries. So it gets no limit, and add evicts by bytes.
 	c.blocks, _ = simplelru.NewLRU(math.MaxInt, func(_ fsm.Block, data []byte) { // it fails only for a size below 1
 		c.bytes -= entryBytes + len(data)
 	})

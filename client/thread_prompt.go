@@ -17,7 +17,8 @@ type PromptQuery struct {
 	// replies of this model, the prompt has them as the model has sent them.
 	Model    string
 	MaxChars int // Unicode code points; 0: the server's default
-	// If ResultsHead is set, the tool calls in the prompt get the results that this run has before the offset ResultsAt.
+	// A run can give results to the tool calls of earlier runs, for example after an approval. If ResultsHead is set, the
+	// calls in the prompt get the results that the run ResultsHead has written before the offset ResultsAt.
 	ResultsHead event.RunID
 	ResultsAt   event.Offset
 	// If SummarizedAt is not 0, the prompt ends at this offset of Head, and has the newest summary instead of the messages

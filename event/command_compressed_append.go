@@ -69,8 +69,12 @@ func (c *CompressedAppend) saved() (bytes int64) {
 	return bytes
 }
 
-// encode writes: bytes that compression has saved varint; as Append, with a zstd frame instead of the JSON of each
-// compressed event; sender; for each event the size of its JSON uvarint, 0 if it is not compressed.
+// encode writes, in this order:
+//
+//   - the bytes that compression has saved: varint
+//   - the batch as in an [Append], with a zstd frame instead of the JSON of each compressed event
+//   - the sender
+//   - for each event, the size of its JSON: uvarint, 0 if it is not compressed
 func (c *CompressedAppend) encode(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, c.saved()) // first, so that Size decodes nothing else
 	dst = appendSender(appendBatch(dst, &c.batch), c.batch.Sender)
@@ -82,6 +86,7 @@ func (c *CompressedAppend) encode(dst []byte) []byte {
 
 func decodeCompressedAppend(w *wireDecoder) Command {
 	saved := w.Varint()
+	// The batch with its sender has the encoding of a "signed" append.
 	c := &CompressedAppend{batch: decodeSignedAppend(w).(*Append).Batch}
 	c.sizes = make([]int, len(c.batch.Events))
 	for i := range c.sizes {
@@ -97,8 +102,11 @@ func decodeCompressedAppend(w *wireDecoder) Command {
 	return c
 }
 
+// lastCompressedAppend reports whether the append ends its run, or has no events. The table of kinds uses it for [Grows].
 func lastCompressedAppend(c Command) bool { return ends(c.(*CompressedAppend).batch.Events) }
 
+// numberedCompressedAppend reports whether the append has a producer's number or an expected offset. A second copy of it then
+// adds no events, so it is [Repeatable].
 func numberedCompressedAppend(c Command) bool {
 	return numberedAppend(&Append{c.(*CompressedAppend).batch})
 }
@@ -116,7 +124,7 @@ func Size(encoded []byte) int {
 func EntrySize(entry []byte) int {
 	w, size := wireDecoder{encoding.Read(entry)}, len(entry)
 	w.Take(entryHeaderBytes)
-	for range w.Count(2) {
+	for range w.Count(2) { // a command has at least 2 bytes: its kind and its length
 		size += w.skipCommand()
 	}
 	return size

@@ -23,8 +23,8 @@ const (
 )
 
 // Limits for subscriptions: their number in one tenant, the encoded size of one configuration, the streams of one
-// subscription and of one request, and the lease of a wake. [Cost] depends on them: a write to a stream can add the stream to
-// every subscription of its tenant, and to every one without a tenant.
+// subscription and of one request, and the lease of a wake. [Cost], the bound of what one command can write, depends on them: a
+// write to a stream can add the stream to every subscription of its tenant, and to every one without a tenant.
 const (
 	MaxSubscriptions     = 100
 	MaxSubscriptionBytes = 2 << 10
@@ -52,15 +52,15 @@ type SubscriptionConfig struct {
 	Ready *ReadyRuns `json:",omitempty"`
 }
 
-// ReadyRuns selects the runs that a claim with the same fields would get. Its JSON is part of the API.
+// ReadyRuns selects the runs that a host would get if it claimed runs with the same fields. Its JSON is part of the API.
 type ReadyRuns struct {
 	Agent  AgentName `json:"agent,omitempty"`
 	Prefix string    `json:"prefix,omitempty"` // of the ids of their threads
 }
 
-// Tenant returns the tenant in whose limit a subscription with that id counts. It is empty if the id has none, or if the
-// subscription watches streams outside of it. It is also empty for a tenant with "/", because one grant can cover any
-// number of those.
+// Tenant returns the tenant in whose limit a subscription with that id counts: "acme:" for the id "acme:orders". It is empty if
+// the id has none, or if the subscription watches streams outside of it. It is also empty for a tenant with "/". A grant for
+// the prefix "acme/" covers "acme/a:", "acme/b:" and so on, so its owner could otherwise get any number of limits.
 func (c *SubscriptionConfig) Tenant(id SubscriptionID) string {
 	tenant := Tenant(id)
 	outside := func(name StreamName) bool { return !strings.HasPrefix(string(name), tenant) }

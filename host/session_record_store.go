@@ -15,7 +15,13 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-// This file stores the record of a session in the session's first run. session_record.go describes the format.
+// The record of a session has what any host needs to open the session again. It can contain secrets. This file reads and writes
+// it in the first run of the session's thread. session_record.go describes the format. There are two parts:
+//
+//   - The "origin" is a step record, which never changes. It has a random key and the first version of the record.
+//   - Each later version is "sealed": encrypted with that key, and stored in the run's metadata.
+//
+// A cluster with older nodes has no step records. A session then has no origin, and its record is "plain" metadata.
 
 // records reads and writes the records of sessions.
 type records struct {
@@ -51,7 +57,7 @@ func (r *records) create(ctx context.Context, s *session, first record) error {
 		return errSecretsNeedUpgrade
 	}
 	events = append(events, event.Event{Raw: encode(map[string]any{"type": "RUN_FINISHED", "threadId": s.id, "runId": id})})
-	tail := event.Offset(1)
+	tail := event.Offset(1) // the new run has only its RUN_STARTED
 	if _, err := r.client.Append(ctx, event.Batch{Run: id, Expect: &tail, Events: events}); err != nil {
 		return err
 	}
@@ -89,7 +95,7 @@ func (s *session) newestRecord() (record, bool) {
 
 // read reads a session's record. The caller holds s.stored.mu.
 func (r *records) read(ctx context.Context, s *session) (record, error) {
-	run, err := r.client.Run(ctx, recordRun(s.id), viewNow)
+	run, err := r.client.Run(ctx, recordRun(s.id), viewNow) // a linearizable read
 	// If the first run has not completed, the creation of the session was not finished.
 	if errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || err == nil && run.Status != event.StatusCompleted {
 		return record{}, errNoSession
@@ -172,20 +178,22 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 	return after, nil
 }
 
-// metadataPatch returns the fields that store a new version of the record. keyed is nil if the session has no key yet.
-func metadataPatch(keyed *origin, before, after record) (map[string]any, error) {
+// metadataPatch returns the fields that store a new version of the record. sessionOrigin is nil if the session has no key yet.
+func metadataPatch(sessionOrigin *origin, before, after record) (map[string]any, error) {
 	fields := map[string]any{"host": after.Host, "native": after.Native}
-	if keyed != nil {
-		if bytes.Equal(after.Params, keyed.First.Params) {
-			after.Params = nil // the size of metadata is limited
+	if sessionOrigin != nil {
+		if bytes.Equal(after.Params, sessionOrigin.First.Params) {
+			// The size of metadata is limited, so omit what the origin has. adoptSealed puts it back.
+			after.Params = nil
 		}
-		fields["sealed"] = keyed.Key.seal(after)
+		fields["sealed"] = sessionOrigin.Key.seal(after)
 		return fields, nil
 	}
 	// Without a key, the record is plain metadata, in which new secrets would be readable.
 	if hasSecrets(after.Params) && !bytes.Equal(before.Params, after.Params) {
 		return nil, errSecretsNeedUpgrade
 	}
+	// "untold" is the stored name of NeedsHistory.
 	fields["params"], fields["untold"], fields["choices"] = after.Params, after.NeedsHistory, append([]setting{}, after.Choices...)
 	return fields, nil
 }

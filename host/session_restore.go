@@ -13,6 +13,10 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
+// The agent is an ACP program that the host starts. It has its own copy of each session, the "native" session, under its own
+// id. A new process of the agent must first load that copy. If it cannot, the host creates a new native session, and marks the
+// session's stored record with NeedsHistory, so that the agent gets the conversation so far.
+
 // loadTimeout is how long the agent can take to load a session. After that, a new session replaces it.
 const loadTimeout = time.Minute
 
@@ -38,7 +42,8 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 	if p := h.agent.running(); s.isCurrentIn(p, stored, h.cfg.Name) || s.isOpenIn(p) && s.currentTurn() != nil {
 		return p, nil
 	}
-	// Loading needs the session for itself, so it ends a background turn and waits for any other turn.
+	// Loading needs the session for itself. So it waits for the turn of a prompt, and ends a background turn, which records
+	// what the agent sends between prompts.
 	defer h.reserveSession(s)()
 	if err := s.turnLock.lock(ctx); err != nil {
 		return nil, err
@@ -52,12 +57,13 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 
 // restore opens the session in the agent's current process, and keeps stored up to date. The caller holds s.turnLock.
 func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *record) (*process, error) {
+	// If this host has no login for the agent yet, it uses the one that the session has stored.
 	r.agent.offerLogin(stored.Login)
 	p, err := r.agent.ensureRunning(ctx)
 	if err != nil || s.isCurrentIn(p, *stored, r.name) {
 		return p, err
 	}
-	// The last prompt serves as a test of whether the agent still knows the conversation.
+	// During session/load, the agent replays the conversation. If that replay has the last prompt, the agent still knows it.
 	last, err := lastRequest(ctx, r.client, s.id)
 	if err != nil {
 		return nil, err
@@ -137,6 +143,7 @@ func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, st
 	if !p.capabilities.Load {
 		return !last.maybeUnsaved && stored.Host == r.name, nil
 	}
+	// Wait for the end of the replay. The result says whether the replay had the last prompt.
 	return s.awaitQuiet(ctx, replayMaxWait), nil
 }
 
@@ -153,8 +160,9 @@ func closeNative(ctx context.Context, p *process, s *session) error {
 
 // openNative creates a session in the agent, and returns the agent's response.
 func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session, params json.RawMessage) (json.RawMessage, error) {
+	// The agent can send updates before it names the new session's id. They are buffered until this function returns.
 	defer r.sessions.beginOpening()()
-	named := false
+	gotID := false
 	ctx, done := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("the agent did not respond to session/new within %s", startTimeout))
 	defer done()
 	// The callback runs before the agent's next message is handled. So the updates that follow the response find their session.
@@ -166,10 +174,10 @@ func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session
 		if made.SessionID != "" {
 			s.setOpenResponse(result)
 			r.sessions.bindNative(s, p, made.SessionID)
-			named = true
+			gotID = true
 		}
 	})
-	if err == nil && !named {
+	if err == nil && !gotID {
 		err = &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "the agent responded to session/new without a sessionId"}
 	}
 	return response, err

@@ -13,6 +13,9 @@ import (
 // A run's takeover window ("window") is how long it can be without a live lease. At the end of that time, the run fails.
 // This file pauses the window while the run has a good reason to wait, for example because its host is alive but busy. For
 // this, it also tracks which hosts are alive, from their claims.
+//
+// A claim is a host's request for runs. Its "reach" says from which threads it accepts runs, and its "instance" is the random id
+// of the host's process. An "offer" is a run that claims can get.
 
 // Special values of windowPause.until.
 const (
@@ -44,7 +47,8 @@ type host struct {
 	id    hostID
 }
 
-// presence says until when one host, or a group of hosts with the same claims, is alive. That time is a window pause.
+// presence says until when hosts are alive. That time is a window pause. There are three kinds: the presence of a holder, of a
+// group (all hosts of an agent with the same reach), and of one instance in a group.
 type presence struct {
 	windowPause
 	reach    event.Reach
@@ -53,7 +57,7 @@ type presence struct {
 
 	instances map[event.Instance]*presence // of a group: its single hosts
 	left      bool                         // of an instance: it has said that it takes no more runs
-	number    uint64                       // grows in the order in which presences get their first run. 0: it has got none
+	number    uint64                       // in the order of their first runs, for [Claims.Unclaimed]. 0: it has got no run
 }
 
 // stays reports whether one of the hosts is alive, and has not left.
@@ -72,7 +76,7 @@ func (p *presence) stays(now time.Duration) bool {
 type windowPauses struct {
 	now     func() time.Duration
 	hosts   map[claimTarget][]*presence
-	holders map[host]*presence        // only for counting
+	holders map[host]*presence        // pauses no window: says which hosts are known and alive
 	ending  map[*windowPause]struct{} // pauses with a known end, or ended ones with parked runs
 
 	instances int // the number of instances in all of hosts
@@ -92,16 +96,16 @@ func newWindowPauses(now func() time.Duration) *windowPauses {
 }
 
 // set begins or ends a pause. If lasts is true, the pause is on, without a known end. Otherwise a pause that is on ends
-// after the duration more, and any other pause stays as it is.
-func (ps *windowPauses) set(e *windowPause, lasts bool, more time.Duration) {
+// after the duration remaining, and any other pause stays as it is.
+func (ps *windowPauses) set(pause *windowPause, lasts bool, remaining time.Duration) {
 	switch {
 	case lasts:
-		e.until = forever
-		delete(ps.ending, e)
-	case e.until == forever:
-		e.until = ps.now() + more
-		if more > 0 || len(e.parked) > 0 {
-			ps.ending[e] = struct{}{}
+		pause.until = forever
+		delete(ps.ending, pause)
+	case pause.until == forever:
+		pause.until = ps.now() + remaining
+		if remaining > 0 || len(pause.parked) > 0 {
+			ps.ending[pause] = struct{}{}
 		}
 	}
 }
@@ -165,14 +169,14 @@ func (ps *windowPauses) leave(p *presence, instance event.Instance) {
 }
 
 func (ps *windowPauses) presenceOf(agent event.AgentName, r event.Reach) *presence {
-	a := claimTarget{agent, r.Threads, r.OneThread}
-	for _, p := range ps.hosts[a] {
+	target := claimTarget{agent, r.Threads, r.OneThread}
+	for _, p := range ps.hosts[target] {
 		if p.reach == r {
 			return p
 		}
 	}
 	p := &presence{reach: r, instances: make(map[event.Instance]*presence)}
-	ps.hosts[a] = append(ps.hosts[a], p)
+	ps.hosts[target] = append(ps.hosts[target], p)
 	return p
 }
 
@@ -183,7 +187,7 @@ func (ps *windowPauses) size() int { return max(len(ps.hosts), ps.instances) + l
 // sweep forgets the dead hosts, unless runs are parked at them.
 func (ps *windowPauses) sweep() {
 	ps.instances = 0
-	for a, list := range ps.hosts {
+	for target, list := range ps.hosts {
 		dead := true
 		for _, p := range list {
 			dead = dead && p.until < ps.now() && len(p.parked) == 0
@@ -191,7 +195,7 @@ func (ps *windowPauses) sweep() {
 			ps.instances += len(p.instances)
 		}
 		if dead {
-			delete(ps.hosts, a)
+			delete(ps.hosts, target)
 		}
 	}
 	maps.DeleteFunc(ps.holders, func(_ host, p *presence) bool { return p.until < ps.now() })
@@ -211,8 +215,8 @@ func (ps *windowPauses) ofHosts(o *offer) (latest *presence) {
 // covering returns the presences of the hosts that claim the run, also if they are dead.
 func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {
 	return func(yield func(*presence) bool) {
-		of := func(a claimTarget) bool {
-			for _, p := range ps.hosts[a] {
+		yieldHosts := func(target claimTarget) bool {
+			for _, p := range ps.hosts[target] {
 				if p.reach.Covers(o.thread(), o.item.id) && !yield(p) {
 					return false
 				}
@@ -220,18 +224,22 @@ func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {
 			return true
 		}
 		agent := o.agent()
-		// First the hosts that claim exactly this thread, then those that claim one of its prefixes.
-		if !of(claimTarget{agent: agent, threads: o.name, oneThread: true}) {
+		// o.name is the id of the run's thread. First come the hosts that claim exactly this thread, then those that claim one of
+		// its prefixes.
+		if !yieldHosts(claimTarget{agent: agent, threads: o.name, oneThread: true}) {
 			return
 		}
 		for n := range len(o.name) + 1 {
-			if !of(claimTarget{agent: agent, threads: o.name[:n]}) {
+			if !yieldHosts(claimTarget{agent: agent, threads: o.name[:n]}) {
 				return
 			}
 		}
 	}
 }
 
+// unserved returns a test of whether no live host claims a run. The test remembers the last live group that it has found, and
+// tries that one first. So use it for only one search among the runs of one agent.
+//
 // A host that has left (it takes no more runs) normally does not count as live. The exception is a run that was just given
 // back, because its host could not follow its step records. That run fails in a moment. If it were reported as unserved, new
 // hosts would be started for it, and each would give it back again.
@@ -258,6 +266,7 @@ func (ps *windowPauses) unserved() func(*offer) bool {
 func (ps *windowPauses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	for n := range len(runs.Prefix) + 1 {
 		for _, p := range ps.hosts[claimTarget{runs.Agent, runs.Prefix[:n], false}] {
+			// A reach can also limit the ids of the runs (Runs). It must allow all ids of the threads' tenant.
 			if p.stays(now) && strings.HasPrefix(event.Tenant(runs.Prefix), p.reach.Runs) {
 				return true
 			}
@@ -267,11 +276,11 @@ func (ps *windowPauses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 }
 
 // park lets a run wait for the end of a pause. window is the length of its takeover window.
-func (ps *windowPauses) park(it *leaseItem, e *windowPause, window time.Duration) {
-	if len(e.parked) == 0 {
-		e.parked, e.shortest = make(map[*leaseItem]struct{}), window
+func (ps *windowPauses) park(it *leaseItem, pause *windowPause, window time.Duration) {
+	if len(pause.parked) == 0 {
+		pause.parked, pause.shortest = make(map[*leaseItem]struct{}), window
 	}
-	e.parked[it], e.shortest, it.parked = struct{}{}, min(e.shortest, window), e
+	pause.parked[it], pause.shortest, it.parked = struct{}{}, min(pause.shortest, window), pause
 }
 
 func (ps *windowPauses) unpark(it *leaseItem) {
@@ -283,17 +292,17 @@ func (ps *windowPauses) unpark(it *leaseItem) {
 
 // expire calls resume with the parked runs whose windows can be over at that time.
 func (ps *windowPauses) expire(now time.Duration, resume func(*leaseItem)) {
-	for e := range ps.ending {
+	for pause := range ps.ending {
 		// Either the pause is not over, or even the shortest parked window, which began again at the pause's end, still
 		// runs.
-		if now < e.until || len(e.parked) > 0 && now < e.until+e.shortest {
+		if now < pause.until || len(pause.parked) > 0 && now < pause.until+pause.shortest {
 			continue
 		}
-		delete(ps.ending, e)
-		for it := range e.parked {
+		delete(ps.ending, pause)
+		for it := range pause.parked {
 			it.parked = nil
 			resume(it)
 		}
-		e.parked = nil
+		pause.parked = nil
 	}
 }

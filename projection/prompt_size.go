@@ -17,7 +17,7 @@ const maxFileBytes = 20_000_000
 // promptSizer measures a prompt in characters: its texts, its reasoning, and an estimate for each binary file. Summaries and the
 // limit of a prompt both use it.
 type promptSizer struct {
-	providerWriter
+	providerWriter // the format of the provider's API, with the methods that measure texts in it
 	// anyFormat is set for a summary, which comes before the agent chooses a format. All files count then.
 	anyFormat bool
 }
@@ -35,6 +35,7 @@ func (s promptSizer) mostChars(g messageGroup) int {
 // charsWith adds up the sizes of a group's files, reasoning and texts. fileChars measures each binary file that is sent. textChars
 // measures the group after its binary files were replaced by short texts.
 func (s promptSizer) charsWith(g messageGroup, textChars func(messageGroup) int, fileChars func(export.File) int) (n int) {
+	// Replace every binary file by a note, and add up the sizes of the files on the way.
 	g = g.withFileNotes(func(_ *message, f export.File) bool {
 		if s.sends(f) {
 			n += fileChars(f)

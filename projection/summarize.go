@@ -18,35 +18,37 @@ import (
 // ShortConversation is a conversation in which the newest summary replaces the messages that it covers. It is valid until its
 // transcript changes.
 //
-// A copy of a summary in an input or a snapshot is an ordinary activity. A signature of unknown origin counts as
-// Anthropic's.
+// Only the event of a summary counts. If a run's input or a snapshot has a copy of the summary's message, that copy is an
+// ordinary activity.
 type ShortConversation struct {
 	// Transcript can only be read. It has, in this order: the older instructions, the summary, the older calls whose outcome the
 	// summary cannot know, and the messages from the cut on.
 	Transcript Fold
 	// Older has the ids of the messages that were written before the summary. Their signed thinking is left out, because its
-	// signature covers messages that the model no longer gets.
+	// signature covers messages that the model no longer gets. This concerns Anthropic's thinking, and a signature of unknown
+	// origin counts as Anthropic's.
 	Older map[string]bool
 	// LastAnswer is the id of the last reply before the summary's event, also if the summary covers it. Only
 	// [SummarizedBranch] sets it.
 	LastAnswer string
 
 	fullTranscript *transcriptFold
-	weighed        bool        // see [SummarizedBranch]
-	runs           []ThreadRun // only with weighed
+	weighed        bool        // the newer rules apply: those of [SummarizedBranch], not of [Summarized]
+	runs           []ThreadRun // the runs of the branch; only with the newer rules
 	queued         uint64      // see [ThreadFold.Queued]
 }
 
 // Summarized returns the short conversation of a transcript. Without a summary, it has all messages.
 //
-// It has the rules for a run from before [event.LevelConversations], whose steps depend on them. All older reasoning is left out,
-// and characters count as for [EnvelopeOpenAI].
+// It applies the older rules. A run from before [event.LevelConversations] must keep them, because its steps depend on them.
+// They leave out all reasoning from before the summary, and measure a message by its characters in the format [EnvelopeOpenAI].
 func Summarized(transcript Fold) ShortConversation {
 	return withSummary(ShortConversation{Transcript: transcript})
 }
 
-// SummarizedBranch is [Summarized] for a run from [event.LevelConversations] on. The first fold must be the transcript. Older
-// reasoning stays unless Anthropic can have signed it, and characters count as for [Packing.Weighed].
+// SummarizedBranch is [Summarized] with the newer rules, for a run from [event.LevelConversations] on. They keep reasoning from
+// before the summary unless Anthropic can have signed it, and measure a binary file by an estimate ([Packing.Weighed]).
+// The first fold of the branch must be the transcript.
 func SummarizedBranch(branch ThreadFold) ShortConversation {
 	return withSummary(ShortConversation{Transcript: branch.Folds[0], weighed: true, runs: branch.Runs, queued: branch.Queued})
 }
@@ -60,20 +62,24 @@ func withSummary(short ShortConversation) ShortConversation {
 		return short
 	}
 	all := t.history()
-	at := slices.Index(all, summaryEntry.msg)
-	cut := max(0, slices.Index(all[:at], firstAfterCut(t)))
-	for all[cut].role == roleSystem || all[cut].role == roleDeveloper { // they stay first, also if the message at the cut is gone
+	// The conversation has three parts: all[:cut] is covered by the summary, all[cut:summaryAt] is older than the summary but
+	// not covered, and all[summaryAt+1:] is newer. If the message at the cut is gone, the cut is at the beginning.
+	summaryAt := slices.Index(all, summaryEntry.msg)
+	cut := max(0, slices.Index(all[:summaryAt], firstAfterCut(t)))
+	// Move the cut past instructions, so that they stay before the summary.
+	for all[cut].role == roleSystem || all[cut].role == roleDeveloper {
 		cut++
 	}
-	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandonedCalls(all[:at]))
+	// rest collects all messages that will follow the summary. It begins with the uncovered calls.
+	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandonedCalls(all[:summaryAt]))
 	if short.weighed {
-		rest, short.LastAnswer = withWholeReplies(all[:cut], rest), lastReplyID(all[:at])
+		rest, short.LastAnswer = withWholeReplies(all[:cut], rest), lastReplyID(all[:summaryAt])
 	}
-	rest = slices.DeleteFunc(append(rest, all[cut:at]...), short.leavesOut)
+	rest = slices.DeleteFunc(append(rest, all[cut:summaryAt]...), short.leavesOut)
 	for _, m := range rest {
 		put(&short.Older, decoded(m.id), true)
 	}
-	rest = append(rest, all[at+1:]...)
+	rest = append(rest, all[summaryAt+1:]...)
 	view, summary := newTranscript(), t.summary.asMessages(rest)
 	if short.weighed {
 		summary[0].meta.merge([]byte(`{"` + keepsReasoningMark + `":true}`))
@@ -103,6 +109,7 @@ func (s ShortConversation) leavesOut(m *message) bool {
 	if m.role != roleReasoning {
 		return m.isSummaryActivity()
 	}
+	// The older rules drop all such reasoning, and the newer rules only signed thinking.
 	return !s.weighed || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
 }
 
@@ -177,6 +184,8 @@ func withWholeReplies(covered, survivors []*message) (kept []*message) {
 		survives[m], steps[m.modelStep()] = true, true
 	}
 	delete(steps, "")
+	// A message belongs to the reply of a survivor if it has the same model step. Reasoning without a model step belongs to the
+	// next message that is no activity, so it waits here until that message is kept or dropped.
 	var reasoning []*message
 	stays := false
 	for _, m := range covered {

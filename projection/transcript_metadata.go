@@ -14,7 +14,8 @@ type metadata struct {
 // minIndexedFields is the number of fields from which an index is faster than a search.
 const minIndexedFields = 16
 
-// metadataField is one field of an object: its name as a JSON string, and its JSON value.
+// metadataField is one field of an object. name is its name as a JSON string, for the output. key is the decoded name, for
+// comparisons. value is JSON.
 type metadataField struct {
 	name  string
 	key   string
@@ -43,7 +44,7 @@ func (m *metadata) merge(raw []byte) int {
 			continue
 		}
 		m.add(metadataField{name: quoted(name), key: string(key), value: string(value)})
-		added += len(name) + len(value) + 4
+		added += len(name) + len(value) + 4 // two quotes, a colon and a comma
 	}
 }
 

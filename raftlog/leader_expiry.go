@@ -14,7 +14,7 @@ import (
 // time, wakes of subscriptions whose consumer's lease is over, and schedules whose time has come.
 const (
 	expiryEvery = 100 * time.Millisecond
-	maxExpiries = 100 // the largest number of ends in one proposal, so that no append waits long for them
+	maxExpiries = 100 // the most items that expire in one proposal, so that no append waits long for them
 	maxFirings  = 500 // the largest number of schedules in one round. Many share one time, such as midnight
 )
 
@@ -95,6 +95,7 @@ func (e *expiry) dueSchedules() []event.Command {
 // expire proposes the commands, waits for the results, and returns how many runs were purged. The commands go directly into
 // the queue, so the limit on pending proposals does not reject them.
 func (e *expiry) expire(due []event.Command) (purged int) {
+	// A node in a split brain with another cluster writes nothing.
 	if len(due) == 0 || e.splitBrain.err() != nil {
 		return 0
 	}
@@ -102,7 +103,8 @@ func (e *expiry) expire(due []event.Command) (purged int) {
 	for i, c := range due {
 		commands[i] = event.AppendCommand(nil, c)
 	}
-	// true marks the commands like those of another node, which are never forwarded. A new leader searches for itself.
+	// The argument true treats the commands as if another node had sent them, so they are never forwarded. If this node loses
+	// its leadership, the new leader finds the items itself.
 	queued, err := e.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil {
 		return 0 // the node closes

@@ -16,7 +16,7 @@ import (
 type Folder struct {
 	dir, nodeID string
 	files       atomic.Pointer[Files]
-	read        contents // what files were made from; only Watch uses it after Open
+	read        contents // the bytes from which files was parsed; only Watch uses it after Open
 	logger      *slog.Logger
 }
 
@@ -102,7 +102,8 @@ func (f *Folder) Watch(ctx context.Context) {
 // Expires returns for each file with certificates when the first of them expires.
 func (f *Folder) Expires() map[string]time.Time { return f.files.Load().expires }
 
-// RootKey returns the public half of a root key. ok is false if there is no root key with that id.
+// RootKey returns the public half of a root key, an access key that may do everything. ok is false if there is no root key
+// with that id.
 func (f *Folder) RootKey(id string) (public ed25519.PublicKey, ok bool) {
 	public, ok = f.files.Load().rootKeys[id]
 	return public, ok

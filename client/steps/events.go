@@ -74,7 +74,7 @@ func resultEvent(callID string, content any, mark string) event.Event {
 		m["metadata"] = fields{mark: true}
 	}
 	e := span{callSpan, callID}.event("RESULT", m)
-	e.Header.Type = event.TypeToolCallResult // for checkSize
+	e.Header.Type = event.TypeToolCallResult // checkSize has another limit for results
 	return e
 }
 
@@ -95,15 +95,15 @@ func finishedEvent(run event.Run, notes []note, usage, result json.RawMessage) e
 	metadata := map[string]json.RawMessage{}
 	for _, n := range notes {
 		maps.Copy(metadata, n.Metadata)
-		var q struct{ ID string }
-		if json.Unmarshal(n.Interrupt, &q) != nil {
+		var interrupt struct{ ID string }
+		if json.Unmarshal(n.Interrupt, &interrupt) != nil {
 			continue // another kind of note
 		}
-		if at, ok := indexes[q.ID]; ok {
+		if at, ok := indexes[interrupt.ID]; ok {
 			interrupts[at] = n.Interrupt
 			continue
 		}
-		indexes[q.ID] = len(interrupts)
+		indexes[interrupt.ID] = len(interrupts)
 		interrupts = append(interrupts, n.Interrupt)
 	}
 	m := fields{"type": "RUN_FINISHED", "threadId": run.ThreadID, "runId": run.RunID}

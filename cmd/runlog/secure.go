@@ -49,6 +49,7 @@ func (c *securePKICmd) Run(t *cli.Terminal) error {
 	fmt.Fprintf(t.Out, "  %s  creates further certificates. Do not copy it to the nodes\n", cli.OneLine(filepath.Join(c.Out, pki.FileAuthority)))
 	printReplacementStep(t, "CA", "--new-ca", c.NewCA, r.CAStep)
 	printReplacementStep(t, "root key", "--new-root", c.NewRoot, r.RootStep)
+	// Warn if the CA expires within two years, unless it is being replaced already.
 	if r.CAStep == 0 && r.CAUntil.Before(time.Now().AddDate(2, 0, 0)) {
 		fmt.Fprintf(t.Out, "\nThe CA is valid until %s. Replace it with --new-ca.\n", r.CAUntil.Format(time.DateOnly))
 	}

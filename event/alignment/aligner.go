@@ -27,12 +27,19 @@ const (
 // Aligner compares a replay with the log of its run. A replay is the whole stream of a run, sent again from its first
 // event. The Aligner decides which events to append, so that the log ends up as if one host had written it.
 //
-// Two streams are the same if two conditions hold. First, their strict events are the same, in the same order, in the
-// fields that a table lists. Strict are START, END, RESULT, STEP, state, snapshots, terminal events, and each type that
-// is not named here. Second, the joined deltas of each id are the same text in UTF-16 units. Deltas can be divided
-// differently and can have another position among events of other ids. But they cannot pass a strict event of their own
-// id, a MESSAGES_SNAPSHOT or a terminal event. CUSTOM and RAW events can be missing on either side. Empty deltas,
-// timestamps and rawEvents are ignored. It does not matter who wrote the events in the log.
+// Two streams are the same if two conditions hold:
+//
+//   - Their strict events are the same, in the same order. The table [compared] lists the fields that count. Strict are START,
+//     END, RESULT, STEP, state, snapshots, terminal events, and each other type except deltas, CUSTOM and RAW.
+//   - The joined deltas of each id are the same text in UTF-16 units. So "Hel", "lo" equals "Hello". Deltas can also have
+//     another position among events of other ids. But they cannot pass a strict event of their own id, a MESSAGES_SNAPSHOT or
+//     a terminal event.
+//
+// CUSTOM and RAW events, which the code calls "live" events, can be missing on either side. Empty deltas, timestamps and
+// rawEvents are ignored. It does not matter who wrote the events in the log.
+//
+// A chunk stream is a message or a tool call that is sent as *_CHUNK events. It has no END, so a later event closes it. Each side
+// has a tracker of its open chunk streams.
 //
 // Events are ready to be appended only when the replay has reproduced all stored events, or when it ends. So a
 // difference is found before anything is written after it.
@@ -43,7 +50,8 @@ type Aligner struct {
 	// ahead has the stored events that were read, and that the replay has not reproduced yet.
 	ahead  readAhead
 	chunks chunkTracker // of the replay
-	// runIDs has the run's own "runId" and "threadId", for events that omit them.
+	// runIDs has the run's own "runId" and "threadId", for events that omit them. They are in the form in which texts are
+	// compared: see [units].
 	runIDs map[string]string
 	// ready contains the replayed events to append, in order. While it is not empty, the log is not read.
 	ready      []*item
@@ -180,11 +188,11 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 // takeSame is the fast path for an exact replay: the next event in the log has the same bytes, so neither is parsed. It
 // reports false if the full comparison is needed.
 func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
-	s := &a.ahead
-	// Equal bytes decide only if no event of either side waits for its counterpart, and no chunk stream is open. A chunk
-	// stream is a message or a tool call that is sent as *_CHUNK events. The next event can close it.
-	if len(a.ready) > 0 || !s.caughtUp() || len(s.texts) > 0 || len(s.live) > 0 ||
-		len(s.chunks.open) > 0 || len(a.chunks.open) > 0 {
+	ahead := &a.ahead
+	// Equal bytes decide only if no event of either side waits for its counterpart, and no chunk stream is open, because the
+	// next event can close it. ahead.texts has the stored deltas that wait, and ahead.live the CUSTOM and RAW events.
+	if len(a.ready) > 0 || !ahead.caughtUp() || len(ahead.texts) > 0 || len(ahead.live) > 0 ||
+		len(ahead.chunks.open) > 0 || len(a.chunks.open) > 0 {
 		return false, nil
 	}
 	// A chunk can open a stream, which the trackers must record.
@@ -192,11 +200,11 @@ func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
 	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk:
 		return false, nil
 	}
-	rec, ok, err := s.log.Record(ctx, s.next)
+	rec, ok, err := ahead.log.Record(ctx, ahead.next)
 	if err != nil || !ok || !bytes.Equal(rec.Raw, e.Raw) {
 		return false, err
 	}
-	s.next++
+	ahead.next++
 	a.matched++
 	return true, nil
 }

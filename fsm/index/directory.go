@@ -81,7 +81,8 @@ func OpenDirectory[Notes any](path string) *Directory[Notes] {
 			d.insert(&Slot[Notes]{After: event.SID(after), Last: event.SID(last), size: info.Size(), name: file.Name()})
 		}
 	}
-	_ = d.Sweep() // an erasure sweeps again, and reports the error
+	// Leftover files matter only when the data of deleted runs must be erased. That erasure sweeps again, and reports the error.
+	_ = d.Sweep()
 	return d
 }
 
@@ -121,6 +122,7 @@ func (d *Directory[Notes]) TouchAll() {
 // Open returns the catalog of a slot that has one. If the catalog turns out to be damaged, now or later, the directory
 // replaces the slot by one without a catalog. Reads of the catalog fail after its slot was replaced.
 func (d *Directory[Notes]) Open(s *Slot[Notes]) (*Catalog, error) {
+	// The catalog calls the function when it finds damage.
 	return open(fileAt(filepath.Join(d.path, s.name)), s.size, func() {
 		d.Replace([]*Slot[Notes]{s}, []*Slot[Notes]{{After: s.After, Last: s.Last}})
 	})

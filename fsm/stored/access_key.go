@@ -13,12 +13,15 @@ import (
 // This file has the stored form of access keys. Each node also keeps all of them in memory.
 //
 // An access key is a key pair, of which the cluster stores only the public half. After a rotation, the replaced halves stay valid
-// for a time. A grant "fixes" values, such as the agent or a priority, if the runs that are created with it must have them.
+// for a time.
+//
+// A grant is one permission of a key. It can "fix" values of the runs that are created with it ([event.FixedRuns]). For example,
+// a grant can require that all these runs go to the agent "support".
 
 const (
 	accessKeyVersion = 1
 
-	accessKeyVersionFixing = 2 // of a key whose grants fix runs: only clusters of event.LevelEndings have it
+	accessKeyVersionFixing = 2 // of a key whose grants fix values of runs: only clusters of event.LevelEndings have it
 	accessKeyVersionJobs   = 3 // of a key whose grants fix a priority: only clusters of event.LevelJobs have it
 )
 
@@ -29,17 +32,23 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 //
 // Layout:
 //
-//   - version: u8: 1. It is 2 if a grant has runs, and 3 if they have a priority
+//   - version: u8: 1. It is 2 if a grant fixes values of runs, and 3 if it fixes their priority
 //   - name: str
-//   - grants: bytes. Count uvarint, then for each grant: verbs u8 (bits in the order read, write, create, delete, keys,
-//     observe, backup, operate); object u8 (0 none, 1 prefix, 2 thread, 3 run, 4 stream); the object's id str; epoch
-//     uvarint, 0: none. With bit 7 of the object, runs follows: agent flag, str; onBusy str; limit flag, key str, max
-//     uvarint; metadata bytes; with bit 6, priority str
+//   - grants: bytes. They have a count (uvarint), and then the grants as described below
 //   - creator: str: the id of the key that created it. Empty: a root key
 //   - created: varint
 //   - expires: flag, varint
 //   - public halves: count uvarint, then for each, the current one first: Ed25519 public key, 32 bytes; valid until varint,
 //     0: current
+//
+// Layout of a grant:
+//
+//   - verbs: u8: bits in the order read, write, create, delete, keys, observe, backup, operate
+//   - kind of object: u8: 0 none, 1 prefix, 2 thread, 3 run, 4 stream. Its bits 7 and 6 announce the last two items
+//   - the object's id: str
+//   - epoch: uvarint, 0: none
+//   - with bit 7, the fixed values: agent flag, str; onBusy str; limit flag, key str, max uvarint; metadata bytes
+//   - with bit 6, the fixed priority: str
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
 	// Use the oldest version that can hold the grants, so that older nodes can read the key.

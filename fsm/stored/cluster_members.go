@@ -28,11 +28,19 @@ var rosterKey = []byte{keyRoster}
 
 // EncodeRoster returns the stored form.
 //
-// Layout: version u8, 1, 2 after a restore, 3 after a restore at level 13, and 4, 5 or 6 after an upgrade to level 13, 14
-// or 16; from version 2: the next leader begins an era flag, count uvarint, and per era its number and its first
-// index, uvarint each, and from version 3 its time varint; from version 4: the time of the upgrade to level 13 varint; from
-// version 5: that to level 14 varint; in version 6: that to level 16 varint; level uvarint, 0 means 1; count uvarint; per
-// member: id, directory's id, HTTP address, str each; to vote flag.
+// Layout:
+//
+//   - version: u8: 1. It is 2 after a restore, 3 after a restore at level 13, and 4, 5 or 6 after an upgrade to level 13, 14
+//     or 16
+//   - from version 2, Refounded: flag. The cluster was just restored, so the next leader begins an era
+//   - from version 2, the eras: count uvarint, then for each its number and its first index, uvarint each, and from version 3
+//     its time, varint
+//   - from version 4, the time of the upgrade to level 13 ([event.LevelLifetimes]): varint
+//   - from version 5, the time of the upgrade to level 14 ([event.LevelConversations]): varint
+//   - in version 6, the time of the upgrade to level 16 ([event.LevelSnapshotOrder]): varint
+//   - level: uvarint, 0 means 1
+//   - members: count uvarint, then for each its id, the id of its data directory and its HTTP address, str each, and a flag
+//     that says whether it is to vote
 func EncodeRoster(r *event.Roster) []byte {
 	var e Encoder
 	version := versionOfRoster(r)

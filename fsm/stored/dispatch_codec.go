@@ -10,19 +10,29 @@ import (
 
 // encodeDispatch writes a part of the head.
 //
-// Layout: agent str; limit: key str, max uvarint; startAt varint; it waits: until varint, message flag, calls flag; slot
-// u8 (0 taken, 1 yielded, 2 wanted, 3 left); taken by str; caller str; order of its newest child uvarint; turn u8 (0 come,
-// 1 queued, 2 skipped, 3 passed); if queued, the sid of the newest run whose interrupt was open at its creation; first event under a
-// later lease flag; taken over by a claim u8 (0 no, 1 yes, 2 yes, followed by late deaths, steps owed and deaths in the
-// streak as uvarint, and the time of the last takeover varint); has step records flag; deaths, deaths that count, suspects
-// at once: uvarint each.
+// Layout, with the fields of [event.Dispatch] that explain each item:
+//
+//   - Agent: str
+//   - Limit: key str, max uvarint
+//   - StartAt: varint
+//   - Await: until varint; u8 (0 nothing, 1 a message, 2 the end of a retry); calls flag
+//   - Place, its concurrency slot: u8 (0 taken, 1 yielded, 2 wanted, 3 left)
+//   - TakenBy, the run whose inbox has taken its messages: str
+//   - Caller: str
+//   - NewestChild, the order of its newest child: uvarint
+//   - Turn, its state in the thread's queue: u8 (0 come, 1 queued, 2 skipped, 3 passed)
+//   - NewestAsker, only if it is queued: the sid of the newest run whose interrupt was open at its creation
+//   - Hosted, whether its first event was written under a later lease: flag
+//   - TakenOver, by a claim: u8 (0 no, 1 yes, 2 yes with counts). The counts are LateDeaths, Owed and Streak.Deaths, uvarint
+//     each, and Streak.Last, the time of the last takeover, varint
+//   - HasSteps, whether it has step records: flag
+//   - Deaths, Strikes and AtOnce, the evidence that it crashes its hosts ([event.Suspicion]): uvarint each
 func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Text(string(d.Agent))
 	e.Text(d.Limit.Key)
 	e.Uvarint(uint64(d.Limit.Max))
 	e.Varint(int64(d.StartAt))
 	e.Varint(int64(d.Await.Until))
-	// The layout's "message flag" can also have the value 2: see awaitedTurn.
 	e.Byte(awaitedTurn(d.Await))
 	e.Flag(d.Await.Calls)
 	e.Byte(byte(d.Place))
@@ -70,6 +80,7 @@ const (
 	awaitsRetry   = 2 // only clusters of event.LevelEndings have it
 )
 
+// awaitedTurn returns the stored number for what a run awaits from another run of its thread, or 0 for nothing.
 func awaitedTurn(a event.Await) byte {
 	switch {
 	case a.Retry:
@@ -81,11 +92,11 @@ func awaitedTurn(a event.Await) byte {
 }
 
 func decodeAwait(d *Decoder) event.Await {
-	until, turn := event.Time(d.Varint()), d.Byte()
-	if turn > awaitsRetry {
+	until, awaited := event.Time(d.Varint()), d.Byte()
+	if awaited > awaitsRetry {
 		d.Fail()
 	}
-	return event.Await{Until: until, Message: turn == awaitsMessage, Retry: turn == awaitsRetry, Calls: d.Flag()}
+	return event.Await{Until: until, Message: awaited == awaitsMessage, Retry: awaited == awaitsRetry, Calls: d.Flag()}
 }
 
 // SetDispatch replaces the run's dispatch. The zero value is stored as nil.
@@ -138,8 +149,9 @@ func (h *Head) showDispatch(v *event.Run) {
 	}
 }
 
-// ClaimOrder returns the run's [event.Offer.Order]. A run comes directly after its newest child. Otherwise the end of each
-// child would give the caller a host before the other children, and this host would have to read all steps again.
+// ClaimOrder returns the run's [event.Offer.Order], by which claims get runs. Usually that is the order of creation. But a run
+// that has called children comes directly after the newest of them. If it came before them, it would get a host after the end
+// of each child, while the others still wait. Each time, that host would have to read all its steps again.
 func (h *Head) ClaimOrder() uint64 {
 	// Doubling the orders leaves the odd numbers free, so that a caller fits between its child and the next run.
 	if h.Dispatch != nil && h.Dispatch.NewestChild != 0 {

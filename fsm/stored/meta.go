@@ -10,14 +10,17 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Meta is stored with every flush. It says which part of the log the state includes, and how much data the state must
-// contain. Its counts and sums (the XOR of the names' hashes) are compared with the stored keys, so that a lost key is noticed.
-// It also has the cluster's clocks and its retention.
+// Meta is the one value that describes the whole state. Each flush stores it. It says which part of the log the state
+// includes, and has the cluster's clocks and its retention.
+//
+// It also shows whether the database has lost a key. For the ids of runs and threads, and for the names of plain streams
+// (Durable Streams that are not runs), it has a count and a sum: the XOR of their hashes ("fingerprints"). These are
+// compared with the stored keys.
 type Meta struct {
-	Index, Term uint64 // of the last entry applied
-	Now         event.Time
+	Index, Term uint64     // of the last entry applied
+	Now         event.Time // the log's time, which never goes back
 	StateHash   uint64
-	LeaderTerm  uint64 // of the last LeaderStart
+	LeaderTerm  uint64 // of the last [event.LeaderStart], the first command of a new leader
 	ClusterID   string
 	Names       uint64 // how many run ids are in use, also by deleted runs
 	NameSum     Fingerprint
@@ -29,7 +32,7 @@ type Meta struct {
 	Uptime    int64
 	Threads   uint64 // how many threads have a head
 	ThreadSum Fingerprint
-	Changes   ChangeLog
+	Changes   ChangeLog // the head of the change feed
 	Retention retention
 	AheadMs   int64 // how far Now, the log's time, is ahead of the time of day: see [event.Clock]
 
@@ -38,6 +41,7 @@ type Meta struct {
 }
 
 const (
+	// MetaVersion is the oldest version of the stored form. The later ones add fields.
 	MetaVersion = 3
 
 	metaVersionRetention  = 4 // written once there is any retention: only clusters of event.LevelRetention have it
@@ -66,11 +70,11 @@ var MetaKey = []byte{keyMeta}
 //   - uptime (varint): ms during which the cluster had a leader
 //   - threads (uvarint): number of threads that have or had a run, and are not forgotten
 //   - thread sum (16 bytes): XOR of their fingerprints
-//   - changes (uvarint, uvarint, u64): the stream of changes: first offset kept, tail, chain
+//   - changes (uvarint, uvarint, u64): the change feed: first offset kept, tail, rolling hash of its records
 //   - its hours (count uvarint, then per hour varint, uvarint): log time in hours; offset of the first change in that hour
 //   - retention (flag, varint; flag, varint; uvarint; flag): from version 4: maximum age in ms; maximum number of ended
 //     runs; number of ended runs with their own retention time; suspended
-//   - ahead (varint): from version 5: see SetClock
+//   - ahead (varint): from version 5: ms by which the log time is ahead of the time of day
 //   - forgetting (flag, varint; varint; uvarint; varint): from version 6: ms after which ids are forgotten; when that was
 //     switched on; the cycle; when it began
 func (m *Meta) Encode() []byte {
@@ -160,9 +164,9 @@ func readMeta(txn *badger.Txn) (Meta, error) {
 	if err != nil {
 		return Meta{}, err
 	}
-	var mt Meta
-	err = item.Value(func(sealed []byte) (err error) { mt, err = decodeMeta(sealed); return err })
-	return mt, err
+	var meta Meta
+	err = item.Value(func(sealed []byte) (err error) { meta, err = decodeMeta(sealed); return err })
+	return meta, err
 }
 
 // retention is how long ended runs are kept, as part of [Meta].

@@ -18,20 +18,20 @@ import (
 // switches CURRENT.
 type Store struct {
 	*badgerdb.DB
-	Packer  *packer
-	Flushes uint64 // the number of the last flush: see flush_counter.go; only the flusher uses it
+	Packer  *packer // compresses and decompresses values
+	Flushes uint64  // the number of the last flush: see flush_counter.go; only the flusher uses it
 
 	openedAt  uint64        // the number of the last flush when the store was opened
-	threadIDs indexProgress // of the index of thread ids
-	roots     indexProgress // of the index of root threads
-	names     *namePages    // of the index that LoadResident has built
+	threadIDs indexProgress // how much of the index of thread ids is built
+	roots     indexProgress // the same for the index of root threads
+	names     *namePages    // the pages of the [NameIndex] that LoadResident has built
 
 	// unfinished caches the segments of records in the middle of which a read has ended. The reader's next page begins there.
 	unfinished *memory.Cache[segmentName, segment]
 }
 
-// newStore opens the store in a directory, or in memory if dir is empty. It fails if a transaction cannot have the parts
-// of a large flush: see large_flush.go.
+// newStore opens the store in a directory, or in memory if dir is empty. A large flush is written in several transactions: see
+// large_flush.go. newStore fails if Badger's transactions cannot have the size that this needs (TxnBytes and TxnKeys).
 func newStore(dir string, readOnly bool, log *slog.Logger) (*Store, error) {
 	db, err := badgerdb.Open(badgerdb.Options{
 		Dir: dir, ReadOnly: readOnly, Filler: []byte{KeyFiller}, Logger: log,
@@ -64,16 +64,16 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// CurrentFile names, in Config.Dir, the directory in use; it is replaced by rename.
+// CurrentFile names, in [Placement.Dir], the directory in use; it is replaced by rename.
 const CurrentFile = "CURRENT"
 
-// IndexFolder, in Config.Dir, has the files of the search index. Versions without that index remove it.
+// IndexFolder, in [Placement.Dir], has the files of the search index. Versions without that index remove it.
 const IndexFolder = "index"
 
 // Placement says where a state is kept.
 type Placement struct {
 	Dir      string // with the file CURRENT and the databases
-	InMemory bool   // for tests: nothing survives the process, and dir is not used
+	InMemory bool   // for tests: nothing survives the process, and Dir is not used
 	Log      *slog.Logger
 }
 

@@ -6,8 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Expiries contains the plain streams that expire, sorted by the earliest time at which they can do so. A TTL counts from a stream's
-// last use (Touched), in the cluster's uptime. A fixed end counts in the log's time. So there are two heaps.
+// Expiries contains the plain streams (Durable Streams that are not runs) that expire, sorted by the earliest time at which
+// they can do so. A TTL counts from a stream's last use (Touched), in the cluster's uptime. A fixed end counts in the log's
+// time. So there are two heaps.
 //
 // Using a stream does not change its entry. When the entry is due and the stream was used meanwhile, it gets a later time. So using
 // a stream costs nothing here.
@@ -22,7 +23,7 @@ type Expiry struct {
 	Name event.StreamName
 }
 
-// RetryMs is after how long a stream that was reported overdue is reported again.
+// RetryMs is after how long an overdue stream is checked again, in case the command that deletes it was lost.
 const RetryMs = 1000
 
 // Add adds a stream that ends by itself.
@@ -38,9 +39,9 @@ func (x *Expiries) Add(s *Stream) {
 // ExpiryHeap is a [heap.Interface], the earliest first.
 type ExpiryHeap []Expiry
 
-// Take removes at most most expiries that are due at now, on the heap's clock.
-func (h *ExpiryHeap) Take(now int64, most int) (due []Expiry) {
-	for len(*h) > 0 && (*h)[0].At <= now && len(due) < most {
+// Take removes and returns up to limit expiries that are due at now, on the heap's clock.
+func (h *ExpiryHeap) Take(now int64, limit int) (due []Expiry) {
+	for len(*h) > 0 && (*h)[0].At <= now && len(due) < limit {
 		due = append(due, heap.Pop(h).(Expiry))
 	}
 	return due

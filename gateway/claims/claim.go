@@ -29,7 +29,7 @@ const maxTries = 5
 // maxTakeovers is the highest value of the request's field with that name.
 const maxTakeovers = 1_000_000
 
-// claimRequest is one parsed request for runs.
+// claimRequest is one parsed request for runs. The response gives each run its history: the messages of its conversation.
 type claimRequest struct {
 	claim   event.Claim
 	command event.ClaimRuns // without picks
@@ -46,7 +46,7 @@ type claimRequest struct {
 type claimOutcome struct {
 	event.ClaimResult
 	index       uint64        // a log entry at which the runs were ready
-	waited      time.Duration // a lower bound of the time before the leases began
+	waited      time.Duration // the leases began at least this long after the request
 	unconfirmed confirmationRequest
 }
 
@@ -99,7 +99,8 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if leaves && (instance == event.Instance{} || most > 0) {
 		q.Fail("leaves", "needs an instance, and max 0")
 	}
-	messageBytes, short := q.Count("messageBytes", math.MaxInt, 0, beginningsBytes), summary.QueryOf(q)
+	// beginningsBytes is the most that a response includes for the start of its runs, so a higher limit would be useless.
+	messageBytes, summaryQuery := q.Count("messageBytes", math.MaxInt, 0, beginningsBytes), summary.QueryOf(q)
 	confirmed := q.ID("confirmed")
 	if q.Err != nil {
 		return nil, q.Err
@@ -109,7 +110,8 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	// With the reach in the key, a caller cannot end the claim of another tenant.
+	// cmd.Key comes from the request's Idempotency-Key, and identifies the claim: a retry with the same key replaces it. The reach
+	// is part of the key, so a caller cannot end the claim of another tenant.
 	if cmd.Key, err = request.LeaseKey(c, fmt.Sprintf("claim %q %q %#v", cmd.Holder, cmd.Agent, reach)); err != nil {
 		return nil, err
 	}
@@ -117,7 +119,7 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
 		Leaves: leaves,
 	}
-	return &claimRequest{claim, cmd, wait, messageBytes, short, confirmed}, nil
+	return &claimRequest{claim, cmd, wait, messageBytes, summaryQuery, confirmed}, nil
 }
 
 // checkLevel rejects a claim while some member of the cluster does not know claims.
@@ -143,6 +145,8 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 		// still acquire with a command, or nothing when the wait is over.
 		picked, err := api.Claims.Take(ctx, r.claim, r.wait-before)
 		if picked.Acquired != nil {
+			// This request has not proposed the command itself. So do what Log.Write would have done: let later reads on
+			// this node wait for the write, and give the host the token with which it can read the write on any node.
 			api.State.Wrote(&r.command, picked.Index)
 			replica.SetToken(c, picked.Index)
 			return claimOutcome{ClaimResult: *picked.Acquired, index: picked.Index, waited: before + picked.Waited}, nil

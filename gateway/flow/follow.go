@@ -126,8 +126,8 @@ func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func()
 	if err := LiftDeadlines(c); err != nil {
 		return err
 	}
-	// If this node dismisses the poll, it records that. When the same poll comes back from the other nodes, its client has
-	// little time left, so pollTime shortens the wait.
+	// If this node lags, it dismisses the poll, and the client tries the other nodes. If these are silent, the client comes back
+	// with little time left. So recordPoll remembers a dismissed poll, and pollTime shortens its wait when it returns.
 	defer l.dismissal.recordPoll(c.Request)
 	limit := time.NewTimer(l.dismissal.pollTime(c.Request, wait))
 	defer limit.Stop()

@@ -33,7 +33,8 @@ type Node interface {
 	DueSchedules(limit int) (due []event.Command, unusable []error)
 }
 
-// API serves the test clock. A skip is one jump of that clock.
+// API serves the test clock, with which a test moves the time of a temporary node forward, so that it need not wait for a long
+// sleep. A skip is one jump of that clock.
 type API struct {
 	node   Node
 	live   *flow.Live
@@ -52,7 +53,8 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/test/clock", access.Some(event.MayWrite), api.clock)
 }
 
-// skip is POST /v1/test/skip.
+// skip is POST /v1/test/skip. It waits until no agent works any more, and then moves the time. If agents still work after
+// maxIdleWait, it moves the time anyway, and the response has a warning.
 func (api *API) skip(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
@@ -66,6 +68,7 @@ func (api *API) skip(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
+	// The request can take long. So it counts as a waiting reader, and the server's time limits do not apply to it.
 	end, err := api.live.Admit(c)
 	if err != nil {
 		return err
@@ -73,6 +76,7 @@ func (api *API) skip(c *gin.Context) error {
 	defer end()
 	ctx, stop := api.live.Drain.Context(c.Request.Context())
 	defer stop()
+	// Only one skip runs at a time.
 	select {
 	case api.turn <- struct{}{}:
 		defer func() { <-api.turn }()
@@ -107,15 +111,17 @@ func warningOf(working []event.RunID) string {
 		"A sleep that begins later needs another skip.", which, maxIdleWait.Seconds())
 }
 
-// clock is POST /v1/test/clock. A host reports which of its runs only wait, and polls for the next jump. The node collects such
-// reports in numbered rounds, so that none of them is old. The host sends the last round that it knows, and gets its response
-// when another round begins.
+// clock is POST /v1/test/clock, a long poll of hosts. A host reports which of its runs only wait, and learns how much time was
+// skipped.
+//
+// Before a jump, the node needs fresh reports. So it begins a new numbered round, which ends all these polls. Each host then
+// reports again, with the new number. A report with another number does not count, and gets its response at once.
 func (api *API) clock(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return err
 	}
-	known, waiting := o.NumberOr("round", 0, 0, int64(request.MaxNumber)), waitingOf(o)
+	knownRound, waiting := o.NumberOr("round", 0, 0, int64(request.MaxNumber)), waitingOf(o)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
 	o.OnlyKnown()
 	if o.Err != nil {
@@ -129,19 +135,21 @@ func (api *API) clock(c *gin.Context) error {
 	limit := time.NewTimer(wait)
 	defer limit.Stop()
 	select {
-	case <-api.rounds.report(known, waiting):
+	case <-api.rounds.report(knownRound, waiting):
 	case <-limit.C:
 	case <-api.live.Drain:
 	case <-c.Request.Context().Done():
 		return c.Request.Context().Err()
 	}
-	round := api.rounds.current() // before the sum, so that a round after a jump never comes without it
+	// Read the round before the skipped time. Otherwise a host could get the round after a jump with the time before it.
+	round := api.rounds.current()
 	return response.Value(c, http.StatusOK, struct {
 		Round     int64 `json:"round"`
 		SkippedMs int64 `json:"skippedMs"`
 	}{round, api.node.SkippedMs(api.node.Clock().Now)})
 }
 
+// waitingOf reads the field "waiting": the leases of the host's runs that only wait.
 func waitingOf(o *request.Object) (waiting []lease) {
 	for _, v := range gjson.ParseBytes(o.Raw("waiting", gjson.Result.IsArray, "an array of {runId, epoch}")).Array() {
 		epoch, whole := request.ParseNumber(v.Get("epoch").Raw)

@@ -20,8 +20,8 @@ import (
 )
 
 // A subscription watches streams or ready runs. When there is new work, it "wakes" its consumer, for example with a
-// webhook. This file dispatches the protocol's control routes below /v1/stream/__ds/, and creates, shows, changes and
-// deletes subscriptions. wake.go serves the consumers that were woken.
+// webhook. The Durable Streams protocol reserves the control routes below /v1/stream/__ds/ for this. This file dispatches
+// them, and creates, shows, changes and deletes subscriptions. wake.go serves the consumers that were woken.
 
 // Subscriptions is what the gateway needs to know about a node's subscriptions. The node's state can be behind the
 // committed log.
@@ -34,8 +34,8 @@ type Subscriptions interface {
 	ReadyWebhooks() []event.Subscription
 	// Unserved reports whether one of these runs is ready, and no host for it is alive. Only the leader knows this.
 	Unserved(runs event.ReadyRuns) bool
-	// Unclaimed reports whether one of these runs is ready, and no host has room for it. newestHost grows when a further host
-	// begins to work on them. Only the leader knows this.
+	// Unclaimed reports whether one of these runs is ready, and no host has room for it. newestHost is a counter that grows
+	// when a further host for that run gets its first run. Only the leader knows this.
 	Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool)
 	WatchSubscriptions() flow.Watch
 	// SigningKeys returns the cluster's keys. ok is false before the first subscription.
@@ -163,8 +163,8 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 		return err
 	}
 	if watchesOnlyChanges(&cfg) {
-		// The change feed wakes nobody, so such a subscription is useless, and a new one is rejected. But earlier versions have
-		// accepted it, and a program may repeat its request for one that exists.
+		// The stream _runs is the change feed. It wakes nobody, so such a subscription is useless, and a new one is rejected.
+		// But earlier versions have accepted it, and a program may repeat its request for one that exists.
 		if _, err := api.readFresh(c, id); errors.Is(err, event.ErrSubscriptionNotFound) {
 			return badControl("the stream _runs wakes no subscription; follow GET /v1/changes, or subscribe with ready")
 		} else if err != nil {
@@ -225,7 +225,7 @@ func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) 
 	return api.writeNoContent(c, &event.LinkStreams{ID: id, Add: added})
 }
 
-// showSubscription responds with a subscription.
+// showSubscription responds with a subscription. It lists only the streams that the caller may read.
 func (api *subscriptionAPI) showSubscription(c *gin.Context, status int, s *event.Subscription) error {
 	v := subscriptionView{
 		ID: s.ID, SubscriptionID: s.ID, Type: s.Config.Type, Pattern: s.Config.Pattern, WakeStream: s.Config.WakeStream,
@@ -284,7 +284,7 @@ func subscribedOf(s *event.SubscribedStream) subscribedView {
 	return v
 }
 
-// baseURL returns the scheme and host that the client uses.
+// baseURL returns the scheme and host that the client uses: the request's URL as the client sees it, without the path.
 func baseURL(r *http.Request) string {
 	return strings.TrimSuffix(location(r), r.URL.EscapedPath())
 }

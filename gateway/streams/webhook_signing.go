@@ -78,12 +78,12 @@ func (api *subscriptionAPI) getSigningKeys(c *gin.Context) error {
 	return nil
 }
 
-// wakeTokenLife is how long the token of a wake is valid at most. It also ends with its sponsor, which is the key or ticket
-// for which it was made.
+// wakeTokenLife is how long the token of a wake is valid at most. It also ends with its sponsor, which is the credential (an
+// access key or a ticket) for which it was made.
 const wakeTokenLife = time.Hour
 
-// wakeClaims is the content of a wake's token. The state machine decides whether the wake is still the current
-// one.
+// wakeClaims is the content of a wake's token. Generation is the number of the wake in its subscription. The state machine
+// decides whether the wake is still the current one.
 type wakeClaims struct {
 	Subscription event.SubscriptionID `json:"sub"`
 	Generation   uint64               `json:"gen"`

@@ -25,6 +25,7 @@ func (api *API) listInterrupts(c *gin.Context) error {
 		Prefix: r.q.Text("prefix"), Cursor: r.q.Text("cursor"), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit),
 		ThreadID: event.ThreadID(r.q.ID("threadId")), Agent: event.AgentName(r.q.ID("agent")),
 	}
+	// Check the query, and wait until this node's state is as fresh as the request requires.
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -33,6 +34,7 @@ func (api *API) listInterrupts(c *gin.Context) error {
 		return err
 	}
 	var b []byte
+	// Folds.Answer builds the response within the node's memory budget. Its bytes stay reserved until free is called.
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		page, err := api.interruptPage(ctx, q, func(id event.ThreadID) bool { return visible != nil && visible(string(id)) })
 		if err == nil {
@@ -51,7 +53,8 @@ func (api *API) listInterrupts(c *gin.Context) error {
 	return response.JSON(c, http.StatusOK, b)
 }
 
-// interruptFilter returns the threads whose interrupts the caller may see. A reader of a thread may list its interrupts.
+// interruptFilter returns a test for the threads whose interrupts the caller may see, or nil if it may see none. A reader of a
+// thread may list its interrupts.
 func interruptFilter(who *access.Caller, q *event.InterruptQuery) (visible func(thread string) bool, err error) {
 	if q.ThreadID != "" && who.Thread(event.MayRead, q.ThreadID) == nil {
 		return func(string) bool { return true }, nil

@@ -151,7 +151,7 @@ func (c *Conn) Notify(method string, params any) error {
 }
 
 // Call sends a request and waits for its response. An error from the other side is an *[Error]. If received is
-// not nil, it is called with the result before any later message is handled. After an error the result is nil.
+// not nil, it is called with the result before any later message is handled. If the response is an error, it gets nil.
 func (c *Conn) Call(ctx context.Context, method string, params any, received func(json.RawMessage)) (json.RawMessage, error) {
 	raw, err := rawjson.Marshal(params)
 	if err != nil {

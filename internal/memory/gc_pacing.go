@@ -18,8 +18,9 @@ const (
 	maxGrowth = 128 << 20
 	// growthLoss is how much smaller the growth becomes in a second without a collection.
 	growthLoss = 2 << 20
-	// largeHeapBytes is the size above which the heap grows only by minGrowth, or by as much as the collector has to read. So the time
-	// for collections stays in proportion to the data. The whole process needs about 60 MiB more.
+	// largeHeapBytes is the size that the heap should stay below. The whole process needs about 60 MiB more. If the live data
+	// leave no room for that, the heap still grows by minGrowth, or by as much as the collector has to read. So the time for
+	// collections stays in proportion to the data.
 	largeHeapBytes = 176 << 20
 	// maxPercent limits the growth of a heap that becomes much larger before the pace is adapted again.
 	maxPercent = 400

@@ -75,12 +75,13 @@ func Root(run string) Parent {
 // OfRun returns the span of a run.
 func OfRun(run string) SpanID { return hashed(run) }
 
-// OfAttempt returns the span of an attempt. number counts the start records of the step in this epoch, from 1.
+// OfAttempt returns the span of one attempt of a step. number counts the start records of the step in this epoch, from 1.
 func OfAttempt(run string, epoch uint64, step string, number int) SpanID {
 	return hashed(strconv.Itoa(number) + "\x00" + strconv.FormatUint(epoch, 10) + "\x00" + step + "\x00" + run)
 }
 
-// OfPart returns a span of a run that no host needs to know.
+// OfPart returns a span of a run that no host needs to know, such as that of a tool call without a step. part names the span
+// within the run.
 func OfPart(run, part string) SpanID { return hashed("\x00" + part + "\x00" + run) }
 
 // hashed is FNV-1a, which JavaScript can compute without a promise.

@@ -49,12 +49,13 @@ func withNumber(object []byte, field string, number int64) []byte {
 		}
 		return value
 	})
+	// out lacks the field now. Remove its closing brace, and add the field as the last one.
 	return fmt.Appendf(appendComma(out[:len(out)-1]), "%q:%d}", field, number)
 }
 
 // appendComma separates the next field or element from the one before it, if there is one.
 func appendComma(container []byte) []byte {
-	if len(container) == 1 {
+	if len(container) == 1 { // only the opening brace or bracket
 		return container
 	}
 	return append(container, ',')

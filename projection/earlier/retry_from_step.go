@@ -8,17 +8,23 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A user can retry a failed run from a chosen step, so that this step and all later ones run again. The "cut" is the position of that
-// step's first begin record. This file drops what came after the cut, so the retry gets what a new host would have got at that point.
-// It also refuses a cut if something after it cannot be undone. The "chain" is the failed run with the failed runs before it.
+// A user can retry a failed run from a chosen step, so that this step and all later ones run again. The "cut" is the position of
+// that step's first begin record. This file drops what came after the cut, so the retry gets what a new host would have got at
+// that point. For example, after the steps plan, search and write, a retry from search keeps only the result of plan.
 //
-// After several retries, the step can be in any of the failed runs. Activities, state, progress and tokens after the cut
-// stay. Sleeps after it start again, and the agent need not call the steps that began after it. An approved tool has its
-// call in an earlier run, so it never runs again.
+// The "chain" is the failed run with the failed runs before it. The step can be in any of them. A position is the number of the
+// chain's step records up to that point, and the parameter at is always the position of the cut.
 //
-// The user must force the retry if it could repeat an effect: another step has succeeded after the cut, or a tool or a step that must not
-// repeat has begun there. Client packages up to level 12 do not store that a step must not repeat, so such a step that has only begun
-// needs no force.
+// What happens to the things after the cut:
+//
+//   - Activities, state, progress and the count of tokens stay.
+//   - Sleeps start again.
+//   - The agent need not call the steps again that began there.
+//   - If something cannot be undone, the retry is refused. For example, an approved tool never runs again, because its call is
+//     in an earlier run.
+//   - If the retry could repeat an effect, the user must force it. That is so if another step has succeeded, or if a tool or a
+//     step that must not repeat has begun. Client packages up to level 12 do not store that a step must not repeat, so there
+//     such a step needs no force if it has only begun.
 
 // Cut describes what lies after the cut.
 type Cut struct {
@@ -43,12 +49,14 @@ func PlanCut(log Log, chain []*Run, id event.RunID, note event.RetryNote) (event
 	return event.RetryPlan{Input: history.inputOfRetry(id, chain[len(chain)-1].ID), Leftover: history.cut.leftover}, history.cut, nil
 }
 
-// CanCutAt reports whether a name is that of a top-level step of the agent itself.
+// CanCutAt reports whether a name is that of a top-level step of the agent itself. It must not be inside another step, or be
+// one that a client package has made for its own bookkeeping.
 func CanCutAt(name string) bool { return scopeOf(name) == "" && !isPackageStep(name) }
 
 // rewindToCut removes what lies after the cut. resumes says that the chain began by resuming an interrupt.
 func (history *chainHistory) rewindToCut(resumes bool) error {
 	from, records := history.note.From, history.timeline.records
+	// A begin record that an earlier cut has dropped (behindCut) remains only to count attempts, so it is skipped.
 	at := slices.IndexFunc(records, func(rec *retryRecord) bool { return rec.name == from && rec.begins() && !rec.behindCut })
 	if at < 0 || !CanCutAt(from) {
 		return &event.NotRetryable{Reason: event.RetryNoSuchStep, Step: from}
@@ -59,9 +67,11 @@ func (history *chainHistory) rewindToCut(resumes bool) error {
 	history.cut, history.plan = describeCut(from, records[at:]), undoPlan{}
 	history.cut.leftover = event.Leftover{Messages: history.withdrawMessages(at), Calls: history.withdrawCalls(at)}
 	history.records = history.timeline.rewind(at)
+	// An earlier retry can have undone the failure of a tool, and the rewind can have brought it back. So take from the timeline
+	// again whether each tool call with an outcome has a result.
 	for _, rec := range history.records {
 		if id, isTool := callOf(rec.name); isTool && rec.kind.isOutcome() && history.timeline.lastUse(id) != nil {
-			history.results[id] = history.timeline.lastUse(id).hasResult // its failure can have come back
+			history.results[id] = history.timeline.lastUse(id).hasResult
 		}
 	}
 	return nil
@@ -70,19 +80,22 @@ func (history *chainHistory) rewindToCut(resumes bool) error {
 // irreversibleAfter looks for something after the cut that cannot happen again: a checkpoint of LangGraph, the result of a tool
 // whose call precedes the cut, or a message that was taken from the inbox. step is empty in the last case.
 func (history *chainHistory) irreversibleAfter(at int, resumes bool) (step string, found bool) {
+	// First check the step records. The success of a tool can be stored before its result event, so the events are not enough.
 	for _, rec := range history.timeline.records[at:] {
 		id, isTool := callOf(rec.name)
+		// Models reuse ids, so an id can have several calls.
 		uses := history.timeline.calls[id]
 		wasApproved := len(uses) == 0 && resumes && scopeOf(rec.name) == "" // its call is in a run before the chain
 		calledBeforeCut := len(uses) > 0 && uses[len(uses)-1].madeAt <= at
 		switch {
 		case strings.HasPrefix(rec.name, graphPrefix):
 			return rec.name, true
-		case !isTool || rec.kind != success: // readers can get the result of a tool later than its record
+		case !isTool || rec.kind != success: // no obstacle
 		case wasApproved, calledBeforeCut:
 			return rec.name, true
 		}
 	}
+	// Then check the events, for a call before the cut with a result after it.
 	for _, id := range slices.Sorted(maps.Keys(history.timeline.calls)) {
 		if slices.ContainsFunc(history.timeline.calls[id], func(u *callUse) bool { return u.madeAt <= at && u.resultAt > at }) {
 			return toolPrefix + id, true
@@ -102,6 +115,8 @@ func describeCut(from string, after []*retryRecord) (cut Cut) {
 			listed[rec.name] = true
 			cut.Steps = append(cut.Steps, rec.name)
 		}
+		// A record may stand for an effect if another tool has begun, if its step must not repeat, or if its step has ended as
+		// interrupted. Apart from these, only a success outside the chosen step and its inner steps needs force.
 		isEffect := rec.begins() && isToolStep(rec.name) && rec.name != from || rec.mustNotRepeat || rec.kind == interruption
 		isOutside := !strings.HasPrefix(rec.name+"/", from+"/")
 		if cut.LaterStep == "" && (isEffect || isOutside && rec.kind == success) {
@@ -122,14 +137,16 @@ func (history *chainHistory) withdrawMessages(at int) []string {
 	return sortedIDs(history.openMessages)
 }
 
-// withdrawCalls returns the id of each call that was not complete at the cut.
+// withdrawCalls removes the tool calls that were not complete at the cut, and returns their ids. An id is listed once for each
+// such call, because models reuse ids.
 func (history *chainHistory) withdrawCalls(at int) (ids []string) {
 	for id, uses := range history.timeline.calls {
 		for i, use := range slices.Backward(uses) {
 			if isOpen := history.openCalls[id] && i == len(uses)-1; isOpen || use.madeAt > at {
 				ids = append(ids, id)
 				history.timeline.withdraw(id)
-				// The id now refers to its previous use, which has a result.
+				// The id now refers to its previous call, if there is one. That call has a result, and its madeAt is 0 if it
+				// was made before the chain.
 				history.calls[id] = i > 0 && uses[i-1].madeAt > 0
 				history.results[id] = i > 0
 			}

@@ -15,13 +15,14 @@ const ImageChars = 4000
 func Chars(message json.RawMessage) int {
 	n := utf8.RuneCount(message)
 	content := scan.Elements(field(message, "content"))
-	for b, ok := content.Next(); ok; b, ok = content.Next() {
-		size := utf8.RuneCount(b)
-		switch text(b, "type") {
+	for block, ok := content.Next(); ok; block, ok = content.Next() {
+		size := utf8.RuneCount(block)
+		switch text(block, "type") {
 		case "image", "image_url":
 			n -= max(0, size-ImageChars)
 		case "tool_result":
-			n -= size - Chars(b)
+			// A result has content blocks of its own, which can be images. Subtract what does not count in them.
+			n -= size - Chars(block)
 		}
 	}
 	return n

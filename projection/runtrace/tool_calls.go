@@ -24,33 +24,38 @@ type call struct {
 	result     []byte // JSON
 }
 
-// byID returns the call with an id, and adds it if it is new. Above the limit, a new call is not stored.
-func (all *calls) byID(id string) *call {
-	c := all.named[id]
+// byID returns the call with an id, and adds it if it is new. To bound the memory, it stores at most twice as many calls as
+// a run can have spans. A further call is returned, but not stored.
+func (cs *calls) byID(id string) *call {
+	c := cs.named[id]
 	if c == nil {
 		c = &call{id: id}
-		if all.named == nil {
-			all.named = map[string]*call{}
+		if cs.named == nil {
+			cs.named = map[string]*call{}
 		}
-		if len(all.all) < 2*maxSpans {
-			all.all, all.named[id] = append(all.all, c), c
+		if len(cs.all) < 2*maxSpans {
+			cs.all, cs.named[id] = append(cs.all, c), c
 		}
 	}
 	return c
 }
 
-// idIn returns the id of the call to which an event belongs.
-func (all *calls) idIn(raw []byte, kind string) string {
+// idIn returns the id of the call to which an event belongs. A TOOL_CALL_CHUNK without an id continues the call of the
+// previous chunk.
+func (cs *calls) idIn(raw []byte, kind string) string {
 	id := textIn(raw, "toolCallId")
 	if kind == "TOOL_CALL_CHUNK" {
-		all.chunk = cmp.Or(id, all.chunk)
-		return all.chunk
+		cs.chunk = cmp.Or(id, cs.chunk)
+		return cs.chunk
 	}
 	return id
 }
 
 // addCallEvent reads an event of a tool call. The call's span begins at its last event before the result, when the arguments are
 // complete.
+//
+// b.texts collects the content that spans show, such as arguments and results. It is nil if spans show no content. Its methods
+// then do nothing.
 func (b *Builder) addCallEvent(r event.Record, kind string) {
 	c := b.calls.byID(b.calls.idIn(r.Raw, kind))
 	if kind != "TOOL_CALL_RESULT" {
@@ -62,6 +67,7 @@ func (b *Builder) addCallEvent(r event.Record, kind string) {
 		return
 	}
 	metadata := scan.Member(r.Raw, "metadata")
+	// The metadata of a result has the flag "failed" or "interrupted" if the tool did not succeed.
 	c.end, c.failed = r.Time, string(scan.Member(metadata, "failed")) == "true" || isInterruption(metadata)
 	if b.texts != nil {
 		c.result = scan.Member(r.Raw, "content")
@@ -100,7 +106,7 @@ func (b *Builder) AddEarlier(r event.Record) {
 	}
 }
 
-// appendCalls adds the calls that have got a result without a step.
+// appendCalls adds a span for each call that has got a result without a step, as long as the run may have more spans.
 func (b *Builder) appendCalls(spans []Span) []Span {
 	for _, c := range b.calls.all {
 		if c.hasStep || c.end == 0 || !b.reserveSpan() {
@@ -127,6 +133,7 @@ func (b *Builder) describeCall(s *Span, c *call, withResult bool) {
 	}
 }
 
+// isWithdrawal reports whether an END event removes its call from the transcript, instead of completing it.
 func isWithdrawal(raw []byte) bool {
 	return string(scan.Member(scan.Member(raw, "metadata"), event.WithdrawnKey)) == "true"
 }

@@ -32,6 +32,7 @@ func (s sampler) parentOf(ctx context.Context, runs heads, run *event.Run) trace
 	if p, ok := s.belowCaller(ctx, runs, run.CallerRunID); ok {
 		return p
 	}
+	// The sampler decides whether the new trace is exported.
 	return s.root(ctx, cmp.Or(run.FirstRunID, run.RunID))
 }
 
@@ -67,7 +68,8 @@ func withParent(metadata []byte, p traceparent.Parent) []byte {
 // senderKey is the key of the request's traceparent in a context.
 type senderKey struct{}
 
-// withSender keeps the traceparent that ctx has got from a request, because the spans of this node hide it.
+// withSender saves the traceparent of a request in ctx. This node then starts its own span, which replaces the sender's span
+// as the current one of ctx.
 func withSender(ctx context.Context) context.Context {
 	s := api.SpanContextFromContext(ctx)
 	return context.WithValue(ctx, senderKey{}, traceparent.Parent{Trace: s.TraceID(), Span: traceparent.SpanID(s.SpanID()), Sampled: s.IsSampled()})
@@ -142,8 +144,8 @@ func (l parentSettingLog) setParentLater(ctx context.Context, id event.RunID, in
 	}
 }
 
-// parentAddingReader adds the parent span to the metadata that claims get, for scheduled and deferred runs. Apply can create
-// such runs itself, without a parent.
+// parentAddingReader adds the parent span to the metadata that claims get, for the runs of schedules and for deferred
+// children, which start when their caller has ended. Apply can create such runs itself, without a parent.
 type parentAddingReader struct {
 	gateway.Reader
 	sampler sampler

@@ -42,7 +42,8 @@ func (r *Reader) NextRecord() (rec event.Record, err error) {
 	return event.Record{Offset: event.Offset(n), Raw: raw}, nil
 }
 
-// Commented reports whether a comment was read.
+// Commented reports whether a comment line was read. A node sends comments while it waits, so a response without events
+// but with a comment does not prove that there are no events.
 func (r *Reader) Commented() bool { return r.commented }
 
 // Next returns the id and data of the next event. At the end of the stream the error is io.EOF. An event that

@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
-// The retry of a run also retries its failed children. This file finds those children, and the steps that stay failed
-// in them.
+// A step can call another agent, which then runs as a child run. The retry of a run also retries its failed children. This file
+// finds those children, and the steps that stay failed in them, so that the plan of the retry can report these steps.
 
 // failedCall is a step whose child has failed.
 type failedCall struct {
@@ -19,11 +19,13 @@ type failedCall struct {
 	child event.RunID
 }
 
-// failedCalls returns those of these steps whose children have failed. first is the run with which the retries began.
+// failedCalls returns those of these steps whose children have failed. first is the original run: if it was retried several
+// times, the oldest of the failed runs.
 func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []string) (failed []failedCall, err error) {
 	calls, err := rd.callsOf(log, first, steps)
 	for i := 0; i < len(calls) && err == nil; i++ {
 		err = rd.state.Lookup(func() error {
+			// A child runs in a thread whose id is computed from the call and the caller's thread.
 			child, ended, err := state.FindCall(rd.state, calls[i].Thread(log.reads[first].Run.Thread))
 			if ended && child != nil && child.Failed() {
 				failed = append(failed, failedCall{steps[i], child.ID})
@@ -34,13 +36,14 @@ func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []
 	return failed, err
 }
 
-// childPlans plans the retries of the failed children of a run, each of them once.
+// childPlans plans the retries of the failed children of a run, each of them once. note has the options of the caller's retry.
 type childPlans struct {
 	reader  *RetryReader
 	note    event.RetryNote
 	byChild map[event.RunID]childPlan
 }
 
+// childPlan is the result of planning one child's retry: the steps whose failure it would keep, or why it is not possible.
 type childPlan struct {
 	failedSteps []string
 	err         error
@@ -64,13 +67,15 @@ func (p *childPlans) of(ctx context.Context, child event.RunID) (failedSteps []s
 // continue, and the steps that stay failed inside the other children, as "call/step".
 func (p *childPlans) remainingFailures(ctx context.Context, calls []failedCall, doubts event.RetryDoubts) (failedSteps []string, err error) {
 	for _, call := range calls {
-		// doubts.Open are steps without an outcome. The retry does not continue their children, so the failure stays.
+		// doubts.Open are the steps for which the failed run has stored no outcome. The retry does not continue their children, so
+		// the failure stays.
 		if slices.Contains(doubts.Open, call.step) {
 			failedSteps = append(failedSteps, call.step)
 			continue
 		}
 		inner, err := p.of(ctx, call.child)
-		if _, refused := errors.AsType[event.Refusal](err); refused { // for example, the child needs force
+		// The child cannot be retried, for example because the user would have to force that.
+		if _, refused := errors.AsType[event.Refusal](err); refused {
 			failedSteps = append(failedSteps, call.step)
 			continue
 		} else if err != nil {

@@ -16,12 +16,12 @@ func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interrup
 		if err != nil {
 			return err
 		}
-		all, err := s.LoadInterrupts(&head, thread)
-		i := all[stored.FingerprintOf(interruptID)]
-		if i == nil || err != nil {
+		interrupts, err := s.LoadInterrupts(&head, thread)
+		interrupt := interrupts[stored.FingerprintOf(interruptID)]
+		if interrupt == nil || err != nil {
 			return err
 		}
-		r, err := s.RunOf(i.AskedBy)
+		r, err := s.RunOf(interrupt.AskedBy)
 		if err == nil {
 			run = r.View()
 		}

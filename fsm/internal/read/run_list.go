@@ -27,6 +27,7 @@ func (rd *RunReader) Runs(ctx context.Context, q event.RunQuery) (runs []event.R
 // RunsAmong is [RunReader.Runs] for the given runs only, and only if they still have the given epochs. What the leader
 // said about their leases is true only for these epochs.
 func (rd *RunReader) RunsAmong(ctx context.Context, q event.RunQuery, among map[event.RunID]event.Epoch) (runs []event.Run, next string, err error) {
+	// For list, nil would mean all runs. Here it means none.
 	if among == nil {
 		among = map[event.RunID]event.Epoch{}
 	}
@@ -34,6 +35,7 @@ func (rd *RunReader) RunsAmong(ctx context.Context, q event.RunQuery, among map[
 	return rd.list(ctx, q, among)
 }
 
+// list reads one page. If among is not nil, it lists only these runs, and only at these epochs.
 func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event.RunID]event.Epoch) (runs []event.Run, next string, err error) {
 	limit := q.Limit
 	if limit <= 0 {
@@ -66,13 +68,14 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 			next = last.String()
 			return false
 		}
-		v.Open = nil
+		v.Open = nil // lists omit this field
 		runs = append(runs, *v)
+		// Count the metadata in the request's memory budget. If the budget has no room, the request fails.
 		last, noMemory = r.SID, memory.Keep(ctx, len(v.Metadata))
 		return noMemory == nil
 	})
 	if err = cmp.Or(err, noMemory); err == nil {
-		err = showPending(rd.state, runs)
+		err = showPending(rd.state, runs) // adds the pending interrupts
 	}
 	return runs, next, rd.state.StopIfDamaged(err)
 }

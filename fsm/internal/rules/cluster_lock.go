@@ -9,7 +9,8 @@ import (
 // The rules for named locks. A lock has a holder, an epoch and a lease time, like the lease of a run. The lessor is the
 // loop on the leader that notices when that time is over.
 
-// acquireLock gives a lock to a holder with a new epoch, unless another holder has it.
+// acquireLock gives a lock to a holder with a new epoch, unless another holder has it. A holder that acquires its own lock
+// again gets a new epoch, too.
 func acquireLock(tx *transaction, c *event.AcquireLock) event.Result {
 	if l := tx.state.Locks[c.Name]; l != nil {
 		switch {
@@ -52,7 +53,7 @@ func freeLock(tx *transaction, name event.LockName) {
 	lockChanged(tx, name, &stored.Lock{})
 }
 
-// lockChanged stores a lock, and notifies the lessor and the clients that wait for the lock.
+// lockChanged stores a lock, adds it to the state hash, and notifies the lessor and the clients that wait for the lock.
 func lockChanged(tx *transaction, name event.LockName, l *stored.Lock) {
 	tx.changes.SetLock(name, l)
 	tx.effects.WriteString(string(name))

@@ -43,14 +43,16 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 			return err
 		}
 		d.Turn = event.TurnQueued
-		// Record the newest run with an interrupt that is already pending. [dismissInterrupts] later cancels the newer interrupts.
-		// AskedBy is the internal id of a run, and such ids sort in order of creation.
+		// The user could already see the interrupts that are pending now, so [dismissInterrupts] later cancels only newer ones.
+		// For that, record the newest run with a pending interrupt that the new run does not resume. AskedBy is the internal id of
+		// a run, and such ids sort in order of creation.
 		for _, i := range pending {
 			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !resumes(&events[0], i.ID) {
 				d.NewestAsker = i.AskedBy
 			}
 		}
 	} else {
+		// The run has its turn at once. It waits only for its start time, if that has not come yet.
 		d.Await = d.AwaitStart(tx.now)
 	}
 	r.SetDispatch(d)
@@ -84,7 +86,7 @@ func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, 
 func inheritFrom(d *event.Dispatch, from event.Dispatch) {
 	d.Agent, d.Limit = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit)
 	d.Job = d.Inheriting(from.Job)
-	joinCall(d, from)
+	joinCall(d, from) // the caller, and the other fields of the call
 }
 
 // pendingInterrupts returns the open interrupts of a thread by the hash of their ids.
@@ -121,8 +123,8 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 
 // passTurnOn is called after a run of the thread has ended. It gives the oldest open run its turn, if that run is queued.
 //
-// A retry of a failed run goes before the messages that were queued behind the failed run, although it is newer. So the oldest
-// open run can have had its turn, and wait again, for the end of that retry (Await.Retry). Such a run continues here, too.
+// A retry adds a second case. Run A fails, the queued run B gets its turn, and the user retries A as run C. C goes before B,
+// although it is newer. So B has had its turn, and waits again, for the end of C (Await.Retry). When C ends, B continues here.
 func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	open := tx.state.OpenRuns.InThread(thread)
 	// Nothing is to do if the oldest run is not queued, and either waits for no retry, or its retry is still open.
@@ -162,8 +164,9 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error 
 	if err != nil {
 		return err
 	}
+	// Interrupts of runs up to newestSeen were pending before r was created: see [planRun].
 	newestSeen := r.Dispatch.NewestAsker
-	if r.Dispatch.Await.Retry { // it has dismissed the older interrupts at its first turn
+	if r.Dispatch.Await.Retry { // this is r's second turn, and the first has dismissed the older interrupts
 		newestSeen = r.SID
 	}
 	for _, id := range stored.SortedKeys(pending) {

@@ -27,7 +27,8 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 	if err != nil {
 		return event.Result{}, err
 	}
-	// Readers learn of the wait from a CUSTOM event, which the cluster appends.
+	// Readers learn of the wait from a CUSTOM event, which the cluster appends. As in any append, walkEvents checks it against the
+	// run's grammar, and advanceRun stores the progress that results.
 	events := []event.Event{event.WaitingEvent(await.Wait())}
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal != nil || err != nil {
@@ -43,11 +44,13 @@ func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error
 	if over || r.CancelRequested {
 		err = releaseRun(tx, r, nil)
 	} else {
+		// A queued message that is due later can end the wait earlier, so afterInbox may shorten it.
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = afterInbox(tx, r.SID, await) })
 		err = leaveHost(tx, r, nil, event.ChangeSleeping)
 	}
-	leaseChanged(tx, r, false)
-	// The cancelled run has no host now, so it ends at once. If it has too much to close, the leader ends it later.
+	leaseChanged(tx, r, false) // false: the lease was not renewed
+	// The cancelled run has no host now, so it ends at once. The cluster must then write END events for all that is still open.
+	// If these would be too large for this command, the leader ends the run later.
 	if r.CancelRequested && err == nil {
 		_, err = endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce)
 	}
@@ -77,6 +80,7 @@ func isWaitOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, e
 	if c.Message && len(tx.state.OpenRuns.Inbox(r.SID, tx.now)) > 0 {
 		return true, nil
 	}
+	// The end of any one child ends the wait. A child runs in a thread whose id is computed from the call.
 	for _, call := range c.Calls {
 		if _, ended, err := state.FindCall(tx.state, call.Thread(r.Thread)); ended || err != nil {
 			return true, err
@@ -133,7 +137,7 @@ func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
 	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = slot })
 	// The command shows that the host is alive, so an expired lease is live again.
 	reviveRun(tx, r)
-	leaseChanged(tx, r, true)
+	leaseChanged(tx, r, true) // true: the lease counts as renewed
 	v := r.View()
 	switch slot {
 	case event.PlaceYielded:

@@ -28,7 +28,8 @@ func existingRun(tx *transaction, id event.RunID) (*stored.Run, event.Refusal, e
 	return r, nil, err
 }
 
-// newRun returns a run that is not part of the state yet.
+// newRun returns a run that is not part of the state yet. position is that of the command in its log entry, and becomes part of
+// the run's internal id (SID). strict says that its events must follow the strict grammar.
 func newRun(tx *transaction, position int, id event.RunID, thread event.ThreadID, parent event.RunID, strict bool) *stored.Run {
 	return &stored.Run{Head: stored.Head{
 		ID: id, Thread: thread, Parent: parent, LogHead: stored.LogHead{SID: stored.NewStreamID(tx.index, position)}, Strict: strict,
@@ -44,7 +45,7 @@ func addRun(tx *transaction, r *stored.Run) error {
 	o := tx.changes
 	o.SetName(r.ID, stored.NameEntry{SID: r.SID})
 	o.SetRun(r)
-	o.Mark(r.SID, stored.ChangeCreated, 80)
+	o.Mark(r.SID, stored.ChangeCreated, 80) // about 80 bytes in the flush
 	o.AddRunName(r.ID)
 	tx.state.OpenRuns.Add(r)
 	o.Meta.Runs++
@@ -75,7 +76,8 @@ func setMetadata(tx *transaction, r *stored.Run, metadata []byte) {
 	if len(metadata) == 0 && len(r.Metadata) == 0 {
 		return
 	}
-	// The index of labels must learn the old metadata before it is replaced.
+	// Lists find runs by labels, which come from their metadata. The flush must remove the old labels from the index, so record
+	// them before the metadata is replaced.
 	tx.changes.Relabel(r)
 	tx.changes.GrowByLabels(metadata)
 	r.Metadata = append([]byte(nil), metadata...)
@@ -98,7 +100,7 @@ func retainRun(tx *transaction, r *stored.Run, ms *int64) {
 		if ms != nil {
 			rt.Own++
 		}
-		tx.changes.Mark(r.SID, stored.ChangeRetained, 128)
+		tx.changes.Mark(r.SID, stored.ChangeRetained, 128) // about 128 bytes in the flush
 	}
 	r.RetainMs = clonePointer(ms)
 }
@@ -122,7 +124,8 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	tx.effects.WriteString("deleted")
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
-	// The run can be a child with a pending interrupt, and its deletion can end the call for which its caller waits.
+	// The run can be a child with a pending interrupt. Then ForgetAsker removes it from those children, and its deletion can end
+	// the call for which its caller waits (wakeCallers).
 	tx.state.OpenRuns.ForgetAsker(r)
 	if purged {
 		tx.announce(event.ChangePurged, r)

@@ -16,18 +16,22 @@ import (
 // A subscription selects streams by a pattern, or names them explicitly. A "webhook" subscription notifies its consumer with a
 // request from the leader. A "pull-wake" subscription appends an event to a wake stream, and a worker then claims the wake. Each
 // wake has a higher generation, which fences the consumers of earlier ones.
+//
+// What a rule writes to tx.effects goes into the state hash, which the nodes compare.
 
-// subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty.
+// subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty. position is that of the
+// command in its log entry, and becomes part of the subscription's internal id.
 func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.KeyID) (event.Result, error) {
 	if owner != "" && tx.state.AccessKeys.Find(owner) == nil {
 		return refuse(event.ErrKeyNotFound), nil // revoked while the request was on its way
 	}
 	if s := tx.state.Subs.Find(c.ID); s != nil {
-		repeated := c.Key != (event.IdempotencyKey{}) && c.Key == s.CreateKey
-		if !repeated && !s.Config.Equal(&c.Config) {
+		// A retry of the request that has created the subscription has the same idempotency key. It gets the same result.
+		isRetry := c.Key != (event.IdempotencyKey{}) && c.Key == s.CreateKey
+		if !isRetry && !s.Config.Equal(&c.Config) {
 			return refuse(event.ErrSubscriptionExists), nil
 		}
-		return event.Result{Created: repeated, Subscription: s.View()}, nil
+		return event.Result{Created: isRetry, Subscription: s.View()}, nil
 	}
 	if countSubscriptions(tx, c) >= event.MaxSubscriptions {
 		return refuse(&event.TooManySubscriptions{What: "subscriptions", Limit: event.MaxSubscriptions}), nil
@@ -101,6 +105,7 @@ func linkNow(tx *transaction, s *stored.Subscription, name event.StreamName) err
 	// pending. This key tells the node not to.
 	case from.Overdue(tx.clocks()):
 		tx.changes.SetPair(stored.LateLinkKey(s.SID, from.SID), l.Encode())
+	// Gone means that the stream was deleted, and is only stored for its forks. It counts as missing.
 	case !from.Gone:
 		l.Acked, l.Tail = from.Tail, from.Tail
 	}
@@ -198,7 +203,8 @@ func unlinkEverywhere(tx *transaction, name event.StreamName) {
 
 // wakeSubscription starts the next wake: a webhook must be delivered, or a wake event is appended.
 func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.StreamName) error {
-	// After a restore, LostCount is above all generations that the old cluster can have given out.
+	// A restore forgets the wakes after its backup, but their consumers can still be alive. LostCount is above all generations
+	// that the old cluster can have given out, so the new wake fences these consumers, too.
 	s.Generation = max(s.Generation, tx.state.Roster.Load().Era().LostCount()) + 1
 	s.WakeID = fmt.Sprintf("w_%x_%x", tx.index, s.Generation)
 	s.Trigger, s.Holder, s.Deadline = trigger, "", 0

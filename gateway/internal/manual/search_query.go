@@ -29,6 +29,7 @@ type term struct {
 	weight float64 // a rare word says more about the topic. The weights of a query add up to 1
 }
 
+// newQuery parses the text of a search. entries are the sections of the manual, which give each word its weight.
 func newQuery(text string, entries []*entry) query {
 	q := query{phrase: normalize(text)}
 	words := strings.Fields(q.phrase)

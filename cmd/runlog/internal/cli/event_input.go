@@ -48,7 +48,8 @@ func regular(f *os.File) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// Check reads a file to its end and returns to the start. Its error names the first invalid line.
+// Check reads a file to its end and returns to the start. Its error names the first invalid line. A pipe is not checked,
+// because it can be read only once.
 func (in *EventInput) Check() error {
 	if !in.File {
 		return nil

@@ -19,6 +19,8 @@ import (
 const dataDirSubject = "data directory"
 
 // DataDir checks the data directory of a node: whether it is this node's, healthy, and writable for this process.
+//
+// In each call of r.add, the third argument is the remedy, usually a command. The format of the finding follows it.
 func DataDir(r *Report, dir, nodeID, logStore string) {
 	list, err := os.ReadDir(dir)
 	switch {
@@ -46,7 +48,7 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 
 // checkMissingDir checks whether the node can create its data directory.
 func checkMissingDir(r *Report, dir string) {
-	parent, err := existing(dir)
+	parent, err := existing(dir) // the nearest directory above it that exists
 	if err == nil && errors.Is(unix.Access(parent, unix.W_OK), unix.EROFS) {
 		r.add(Problem, dataDirSubject, "findmnt -T "+parent, "%s does not exist, and %s is on a read-only file system", dir, parent)
 		return
