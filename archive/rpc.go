@@ -22,9 +22,10 @@ type request struct {
 	// Raft addresses by node id.
 	CheckMembers bool              `json:"checkMembers,omitempty"`
 	CheckNew     map[string]string `json:"checkNew,omitempty"`
-	// Follow asks the leader to respond when it has acted on the setting with this log index.
+	// Follow is the log index of a change to the archive's setting, such as switching it on. It asks the leader to respond
+	// when it has acted on that change.
 	Follow uint64 `json:"follow,omitempty"`
-	// Damaged tells the leader of a pack that a node could not read.
+	// Damaged tells the leader of a pack that a node could not read. A pack is an object in the bucket with archived runs.
 	Damaged *event.PackID `json:"damaged,omitempty"`
 	// Unindexed tells the leader of a pack whose catalog of the search index a node could not read.
 	Unindexed *event.PackID `json:"unindexed,omitempty"`
@@ -147,7 +148,7 @@ func (n *node) reportDamage(ctx context.Context) {
 		select {
 		case id := <-n.reader.damaged:
 			if _, err := n.callLeader(ctx, request{Damaged: &id}); err != nil {
-				// Queue the pack again, for another attempt after the pause.
+				// Queue the pack again, for another attempt after a pause. ShipEvery also serves as the pause after an error.
 				n.reader.reportDamaged(id)
 				sleep.For(ctx, n.ShipEvery)
 			}

@@ -34,7 +34,7 @@ const (
 
 // candidate is what one server has said about itself.
 type candidate struct {
-	at        uint32
+	at        uint32 // the server's index in the client's list
 	freshness freshness
 	reason    string // why it is no member, or is behind
 }
@@ -57,7 +57,7 @@ func (c *operator) PreferCurrentNode(ctx context.Context) error {
 func (c *operator) bestCandidate(ctx context.Context) candidate {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	ctx, cancel := context.WithTimeout(ctx, c.attempt)
+	ctx, cancel := context.WithTimeout(ctx, c.attempt) // Config.AttemptTimeout
 	defer cancel()
 	start, responses := c.current.Load(), make(chan candidate, len(c.all))
 	check := func(n int) {

@@ -31,7 +31,7 @@ func (c *threads) ThreadTail(ctx context.Context, id event.ThreadID, after event
 		f := &follower{
 			s:        c.servers,
 			request:  t.request,
-			read:     func(f *ssereader.Reader) (end, error) { return t.read(f, yield) },
+			read:     func(r *ssereader.Reader) (end, error) { return t.read(r, yield) },
 			position: func() string { return t.next.String() },
 		}
 		if err := f.follow(ctx); err != nil {
@@ -68,7 +68,8 @@ func (t *threadTail) request(ctx context.Context, at uint32) (*http.Request, err
 	return t.s.request(ctx, at, t.call())
 }
 
-// call returns the call for the events that have not been read yet.
+// call returns the call for the events that have not been read yet. After the first event, it resumes with Last-Event-ID, as a
+// browser does.
 func (t *threadTail) call() *call {
 	r := streamCall(threadPath(t.thread, "/events"))
 	if t.next != t.from {

@@ -35,6 +35,7 @@ func (e *SyntaxError) Is(target error) bool { return e.tooLarge && target == Err
 // are *[SyntaxError].
 func ParseEvent(raw []byte) (Event, error) {
 	raw = bytes.TrimSpace(raw)
+	// The type is not known yet, so this is the highest limit: that of a TOOL_CALL_RESULT. The type's own limit follows below.
 	if len(raw) > MaxResultBytes {
 		return Event{}, tooLong(len(raw))
 	}

@@ -8,9 +8,12 @@ import (
 )
 
 // This file has the binary encoding of claims and their results, and of the fields with which a new run waits for a claim.
+//
+// In the decoders, w.Count(n) reads the length of a list whose elements have at least n bytes each. So a damaged length cannot
+// cause a huge allocation.
 
 // encode writes: holder; agent; leaseMs varint; takeoverMs varint; maxTakeovers varint; idempotency key; count uvarint; per
-// run: run, epoch uvarint, runs that died with it and were as suspect uvarint.
+// run: run, epoch uvarint, [Pick.Company] uvarint (how many equally suspect runs were on its host when that died).
 func (c *ClaimRuns) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Holder))
@@ -85,12 +88,14 @@ func decodeCreateWaitingRun(w *wireDecoder) Command {
 	return c
 }
 
+// decodeAcquireNamedLease reads an [AcquireLease] that is followed by the name of an agent.
 func decodeAcquireNamedLease(w *wireDecoder) Command {
 	c := decodeAcquireLease(w).(AcquireLease)
 	c.Agent = AgentName(w.Text())
 	return c
 }
 
+// appendClaimed appends the result of a claim, without the fields of [appendOrigins].
 func appendClaimed(dst []byte, c *ClaimResult) []byte {
 	w := encoding.Writer{B: dst}
 	w.Uvarint(uint64(len(c.Runs)))

@@ -21,7 +21,7 @@ type flusher struct {
 	metrics     *metrics
 	flushes     *waitIndex // wakes the callers that wait for flushes
 	ended       upkeep.EndedIndex
-	maintenance *upkeep.Chores // of the current store; only for tasks
+	maintenance *upkeep.Chores // of the current store. Only the tasks that run on this goroutine may use it
 
 	flushRequests chan struct{} // capacity 1: requests a flush now
 	quit          chan struct{}
@@ -32,7 +32,8 @@ type flusher struct {
 const maintenancePerFlush = 10
 
 // idleRoundsBeforeRest is the number of rounds of maintenance without work after which the flusher makes only one in each
-// Config.FlushInterval. So an idle node wakes less often. These rounds are enough to record the size of Badger's MANIFEST.
+// Config.FlushInterval. So an idle node wakes less often. The rounds also record the size of Badger's MANIFEST file, once it
+// has been the same for several of them. This number leaves enough fast rounds for that.
 const idleRoundsBeforeRest = 4 * maintenancePerFlush
 
 func newMaintenance(f *flusher) *upkeep.Chores {
@@ -98,7 +99,7 @@ func (f *flusher) run(st *stored.Store) {
 			if age++; f.due(age) {
 				flush()
 			} else {
-				maintenance.NoteLoad()
+				maintenance.NoteLoad() // changes are waiting, so maintenance counts the node as busy
 			}
 		case <-maintenanceTick.C:
 			// Maintenance is frequent while it has work. After many idle rounds its ticker slows down, until there is work again.
@@ -123,7 +124,7 @@ func (f *flusher) run(st *stored.Store) {
 }
 
 // due reports whether the active overlay must be written at this age, which counts flush intervals. An overlay with changes
-// of many runs waits for several intervals.
+// of many runs waits for several intervals, because each flush writes keys for each of these runs.
 func (f *flusher) due(age int) bool {
 	f.state.Mu.RLock()
 	defer f.state.Mu.RUnlock()
@@ -170,15 +171,15 @@ func (f *flusher) flush() *stored.Overlay {
 	return o
 }
 
-// write writes the frozen overlay, and returns the index of names that includes it. It calls alive whenever it has made
-// progress, which restarts the watchdog for a hanging disk.
+// write writes the frozen overlay. It returns the new index of the runs and threads that Badger has, which includes those of the
+// overlay. It calls alive whenever it has made progress, which restarts the watchdog for a hanging disk.
 func (f *flusher) write(o *stored.Overlay, alive func()) (names stored.NameIndex, err error) {
 	if err := f.state.Store.Write(o, alive); err != nil {
 		return names, err
 	}
 	alive()
 	if names, err = f.state.WrittenNames(o); err != nil {
-		o.Written.Retire()
+		o.Written.Retire() // releases the view of Badger that Write has opened
 	}
 	return names, err
 }

@@ -25,6 +25,7 @@ func (m *Machine) Scrub(ctx context.Context) error {
 	defer st.ReleaseLong()
 	const burst = 1 << 20 // short enough that closing the state does not wait long
 	pace := rate.NewLimiter(ScrubBytesPerSecond, burst)
+	// Prove checks the whole state. It calls the function with the sizes of what it reads, so waiting there sets its speed.
 	_, err = st.Prove(func(bytes int) error {
 		m.metrics.scrubbed.Add(float64(bytes))
 		for ; bytes > 0; bytes -= burst {

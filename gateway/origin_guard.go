@@ -56,6 +56,7 @@ var varyOrigin = []string{"Origin"}
 
 // ServeHTTP implements http.Handler.
 func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Only a listener on loopback and a published port are guarded. All other requests pass.
 	if _, isPublished := forwardedport.Address(r.Context()); !isPublished && r.Context().Value(onLoopback{}) == nil {
 		g.next.ServeHTTP(w, r)
 		return

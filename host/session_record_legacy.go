@@ -1,7 +1,7 @@
 package host
 
-// A session's record has what a host needs to open the session again (session_record.go). Normally it is encrypted with a key,
-// which is in the session's origin: a step record that also has the first version of the record.
+// A session's record has what a host needs to open the session again (session_record.go). It is stored in the metadata of the
+// session's first run, normally encrypted. The key is in a step record, which readers of the thread do not get.
 //
 // This file is about sessions whose record is plain metadata. Hosts wrote such records before step records existed, and a host
 // still does while the cluster has older nodes. The file reads these records. session_record_upgrade.go encrypts them.
@@ -30,8 +30,10 @@ func publicParams(params json.RawMessage) json.RawMessage {
 	return encode(fields)
 }
 
+// isSecret reports whether a parameter of a session can contain secrets. Only the directories are known to be harmless.
 func isSecret(param string) bool { return param != "cwd" && param != "additionalDirectories" }
 
+// hasSecrets reports whether such a parameter has a value that is not empty.
 func hasSecrets(params json.RawMessage) bool {
 	for name, value := range fieldsOf(params) {
 		if isSecret(name) && !slices.Contains([]string{"null", "[]", "{}"}, string(encode(value))) {
@@ -41,7 +43,8 @@ func hasSecrets(params json.RawMessage) bool {
 	return false
 }
 
-// plain returns the record in the plain metadata of a session.
+// plain returns the record in the plain metadata of a session. It ignores a login in there. Choices has the settings in the order
+// of their changes. Records of the oldest hosts have m.Settings instead.
 func (r *records) plain(ctx context.Context, thread event.ThreadID, m metadata) (record, error) {
 	stored := m.record
 	stored.Login = nil
@@ -54,8 +57,9 @@ func (r *records) plain(ctx context.Context, thread event.ThreadID, m metadata) 
 	return r.withUnorderedSettings(ctx, thread, stored, m.Settings)
 }
 
-// withUnorderedSettings adds the settings of the oldest hosts to a record. These hosts stored neither the order nor the agent's own
-// changes. So the mode is restored only if the settings and the agent's last report agree on it.
+// withUnorderedSettings adds the settings of the oldest hosts to a record. Several settings can choose the agent's mode, and the
+// agent can also change it by itself. These hosts stored neither which setting came last, nor the agent's own changes. So the
+// mode is restored only if all settings and the agent's last report agree on it.
 func (r *records) withUnorderedSettings(ctx context.Context, thread event.ThreadID, stored record, settings map[string]setting) (record, error) {
 	modes := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
@@ -94,12 +98,15 @@ func (r *records) reportedMode(ctx context.Context, thread event.ThreadID) (mode
 	return mode, err
 }
 
-// hasOldForm reports whether a run without a signature looks like a run of a host.
+// hasOldForm reports whether a host, and not another client, seems to have created a run. Hosts prove that by signing the run's
+// id with the session's key. For a run from before that key, the only sign is that its id has a form that hosts use.
 func hasOldForm(run event.Run, in translation.Input) bool {
+	// If the run carries a decision on an interrupt, its id must follow from that of the interrupted run.
 	if in.Answers() {
 		interrupted, ok := interruptedRun(in.Resume[0].InterruptID)
 		return ok && run.RunID == resumingRunID(interrupted)
 	}
-	r := in.ForwardedProps.ACP
-	return r != nil && (run.RunID == runID(run.ThreadID, r.Connection, r.ID) || r.Unprompted && strings.HasPrefix(string(run.RunID), backgroundPrefix(run.ThreadID)))
+	// Otherwise the id must follow from the ACP request, or be that of a turn that the agent has begun by itself (Unprompted).
+	request := in.ForwardedProps.ACP
+	return request != nil && (run.RunID == runID(run.ThreadID, request.Connection, request.ID) || request.Unprompted && strings.HasPrefix(string(run.RunID), backgroundPrefix(run.ThreadID)))
 }

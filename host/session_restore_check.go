@@ -11,7 +11,7 @@ import (
 )
 
 // An agent that loads a session replays the conversation. This file waits for the end of that replay, and checks that
-// it contains the last prompt. If it does not, the agent has lost a part of the conversation.
+// it contains the last request, which is the user's last prompt. If it does not, the agent has lost a part of the conversation.
 
 const (
 	// replayQuiet is the pause after which the agent has finished its replay. ACP says that the response to session/load
@@ -88,12 +88,13 @@ type sentPrompt struct {
 // do not store them as they were sent.
 func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (last sentPrompt, failed error) {
 	_, err := runsBack(ctx, c, thread, func(run event.Run) (stop bool) {
+		// Skip the runs that no prompt has started, such as the one that creates the session.
 		if hostRunKind(thread, run.RunID) != "" {
 			return false
 		}
 		var reached progress
 		reached, failed = progressOf(ctx, c, run)
-		if !reached.agentGotInput || reached.input.Answers() { // the agent got no prompt in this run
+		if !reached.agentGotInput || reached.input.Answers() { // the agent got nothing, or only a decision on an interrupt
 			return failed != nil
 		}
 		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {

@@ -79,12 +79,13 @@ func (f *eventFields) body(n field) []byte {
 	return v[1 : len(v)-1]
 }
 
-// key returns the decoded text of a string field, or absentID if the field is absent.
+// key returns the decoded text of a string field, for use as a map key. For an absent field it returns absentID, a text that no
+// JSON string can have.
 func (f *eventFields) key(n field) []byte { return keyBytes(f.get(n)) }
 
 // parse parses raw. It returns false for events that no fold can use: unknown types, and events without the fields
-// that say what they are about. Lenient runs and old logs contain events at which the published client fails. From
-// these, parse reads as much as possible.
+// that say what they are about. Old logs, and runs that were created as lenient, can contain events that AG-UI's own client
+// library rejects. From these, parse reads as much as possible.
 func (f *eventFields) parse(raw []byte) bool {
 	if !f.scan(raw) {
 		return false

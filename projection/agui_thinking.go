@@ -6,13 +6,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// thinkingConverter converts the THINKING_* events of agents before AG-UI 1.0 to reasoning events, as the published client does.
-// They have no ids, and the client creates random ones. Here they are numbered within their run.
+// thinkingConverter converts the THINKING_* events of agents before AG-UI 1.0 to reasoning events, as AG-UI's own client library
+// does. They have no ids, and that library creates random ones. Here they are numbered within their run.
 type thinkingConverter struct {
 	spans, messages spanCounter
 }
 
-// spanCounter numbers spans that have no id.
+// spanCounter numbers spans that have no id. A span is what lies between a start event and its end event.
 type spanCounter struct {
 	begun uint64
 	open  bool

@@ -7,11 +7,12 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// clientState mirrors what the published client knows about the events that it has got (verify.ts and chunks/transform.ts).
-// With it, [Joined] can tell which events the client would reject, and correct them first.
+// clientState mirrors what AG-UI's own client library knows about the events that it has got (its verify.ts and
+// chunks/transform.ts). With it, [Joined] can tell which events that client would reject, and correct them first.
 //
-// A span is something with a start and an end event: a message, a call, a step or a subagent. An agent is the run's own agent, or a
-// subagent. A method corrects an event by parsing the changed JSON into the same f.
+// A span is something with a start and an end event: a message, a call, a step or a subagent. An agent is the run's own agent,
+// or a subagent. A chunk stream is a message or call that comes as *_CHUNK events, without a start and an end. Each agent has
+// at most one open. A method corrects an event by parsing the changed JSON into the same f.
 type clientState struct {
 	started bool // the client has got RUN_STARTED
 	chunks  chunkStreams
@@ -20,8 +21,9 @@ type clientState struct {
 	// agent. The client stops at an event that names another agent.
 	owners map[uint64]uint64
 	agents map[uint64]string // subagentRunIds by their hash
-	// reassigned has the chunk streams that the client counts for another agent than their sender. The key is the sender, and
-	// the value is the stream's id field as JSON. Later chunks can come without an id, and then need this field.
+	// If the first chunk of a stream names another agent than the owner of its message or call, it is corrected. Later chunks
+	// of that sender can come without an id, and would not find the stream. So reassigned has, for each such sender, the
+	// stream's id field as JSON, which is added to these chunks.
 	reassigned map[string]string
 }
 
@@ -132,6 +134,7 @@ func (v *clientState) endEvents(which ...spanKey) (out [][]byte) {
 		keys = v.spans.keys()
 	}
 	for i := len(keys) - 1; i >= 0; i-- {
+		// Only a subagent that has already ended has sp.end.
 		if sp := v.spans.open[keys[i]]; sp.end == "" {
 			out = append(out, endEvent(keys[i], sp))
 		}
@@ -196,6 +199,7 @@ func (v *clientState) agentHash(subagent []byte) uint64 {
 // of the run's own agent. In that case, it gets the id of the owner.
 func (v *clientState) setAgent(f *eventFields, owner uint64) {
 	raw := withoutFields(f.raw, "subagentRunId")
+	// absentKey stands for the run's own agent, whose events have no subagentRunId.
 	if owner != 0 && v.chunks.ofAgent(absentKey) != nil {
 		raw = append(appendField(raw[:len(raw)-1], "subagentRunId", v.agents[owner]), '}')
 	}

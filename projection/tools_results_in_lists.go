@@ -9,8 +9,11 @@ import (
 
 // A call usually gets its result from a TOOL_CALL_RESULT. But the result can also be a tool message in a list of messages: in
 // the input of a run, or in a snapshot. This file reads such results into the tool history.
+//
+// A result from a snapshot is provisional: a later snapshot or a TOOL_CALL_RESULT can replace it. toolCall.resulted says when a
+// call got its result, and is nil while it has none.
 
-// inputResults reads the results of the client's tools from the messages of an input.
+// inputResults reads the results of tools that the frontend has executed. They arrive in the messages of a later run's input.
 func (t *toolsFold) inputResults(messages []byte, now moment) {
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
 		t.setResult(c, m.id, string(m.appendContent(nil)), now)
@@ -18,7 +21,7 @@ func (t *toolsFold) inputResults(messages []byte, now moment) {
 	}
 }
 
-// snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers send no others.
+// snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers report results only in this way.
 func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
 		content := string(m.appendContent(nil))
@@ -26,6 +29,7 @@ func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 			continue // the snapshot only repeats it
 		}
 		t.setResult(c, m.id, content, now)
+		// The call counts as ended at the snapshot's timestamp.
 		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
 	}
 }
@@ -36,6 +40,7 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 	return func(yield func(*toolCall, *message) bool) {
 		var seen map[*toolCall]bool
 		list := scan.Elements(messages)
+		// t.list has the calls of the history. Without calls, no message needs to be read.
 		for v, ok := list.Next(); ok && len(t.list) > 0; v, ok = list.Next() {
 			id := scan.Member(v, "toolCallId")
 			if !scan.IsString(id) {
@@ -55,7 +60,8 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 	}
 }
 
-// reportsFailure reports whether a tool message has a mark for a failed call, or AG-UI's error field.
+// reportsFailure reports whether a tool message says that its call has failed: by a mark in its metadata, or by a text in
+// AG-UI's error field. errorText is a JSON string with its quotes.
 func (m *message) reportsFailure() bool {
 	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
 }

@@ -61,7 +61,7 @@ func (c *leaseChanges) urgent(v leaseView) bool {
 		// A running run matters only if it has yielded its concurrency slot, because it waits for its children.
 		return v.Offer.Dispatch != nil && v.Offer.Dispatch.Place == event.PlaceYielded
 	}
-	// The run has no live lease. So a cancel can end it at once, and a claim can get it unless its Order is 0.
+	// The run has no live lease. So a cancel can end it at once, or a claim can get it. Order is 0 if the run is not claimable.
 	return v.CancelRequested || v.Offer.Order != 0
 }
 

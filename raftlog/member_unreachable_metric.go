@@ -20,7 +20,7 @@ type memberProbe struct {
 	statusPoller *statusPoller
 
 	mu     sync.Mutex
-	absent map[raft.ServerID]bool // at the last call
+	absent map[raft.ServerID]bool // true for the members that did not respond to the last check
 }
 
 var memberUnreachable = prometheus.NewDesc(metricsPrefix+"member_unreachable", "1 while that member does not respond to this node.", []string{"member"}, nil)

@@ -5,8 +5,11 @@ import (
 	"sync"
 )
 
-// sharedRounds lets concurrent callers share one round of requests to the other nodes. Unlike singleflight, a caller never
-// joins a running round: it gets the result of a round that has begun after its call.
+// Before a linearizable read, the leader checks with a round of requests to the other nodes that it still leads. The result is
+// the commit index that the read must wait for.
+
+// sharedRounds lets concurrent callers share one such round. Unlike singleflight, a caller never joins a running round, whose
+// result could be older than its call. It gets the result of a round that has begun after its call.
 type sharedRounds struct {
 	doRound    func() (index uint64, err error) // one round
 	maxRunning int                              // rounds at the same time. Further callers share the next one

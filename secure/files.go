@@ -18,7 +18,7 @@ const (
 	FileCA       = "ca.crt"   // the CAs that sign node certificates
 	FileCert     = "tls.crt"  // this node's certificate
 	FileKey      = "tls.key"  // its private key
-	FileRootKeys = "root.pub" // the public halves of the root keys
+	FileRootKeys = "root.pub" // the public halves of the root keys, which are the credentials that may do everything
 	FileHTTPCert = "http.crt" // optional: the certificate for HTTPS
 	FileHTTPKey  = "http.key" // its private key
 )
@@ -94,6 +94,7 @@ func (c contents) parse(now time.Time) (*Files, error) {
 			return nil, fmt.Errorf("%s is missing", name)
 		}
 	}
+	// Text converts a file to UTF-8 without a byte-order mark.
 	f := &Files{ca: string(Text([]byte(c[FileCA]))), cas: x509.NewCertPool(), expires: map[string]time.Time{}}
 	cas, err := Certificates([]byte(c[FileCA]))
 	if err != nil {
@@ -130,7 +131,7 @@ func (c contents) has(name string) bool {
 	return ok
 }
 
-// pair returns a certificate with its private key. It adds the certificate's end to expires.
+// pair returns a certificate with its private key. It adds to expires when the first certificate in that file expires.
 func (c contents) pair(cert, key string, now time.Time, expires map[string]time.Time) (tls.Certificate, error) {
 	list, err := Certificates([]byte(c[cert]))
 	if err != nil {

@@ -44,7 +44,8 @@ func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive,
 // maxTails is how many readers may wait for events at the same time, if the node may open enough files.
 const maxTails = 10_000
 
-// reader reads from the state. It asks the node which leases end soon, and how old the access keys can be.
+// reader reads from the state. For two facts that only the leader knows, it asks the node: which leases end soon, and when the
+// access keys have last changed.
 type reader struct {
 	*fsm.Machine
 	node *raftlog.Node
@@ -81,7 +82,7 @@ func (r reader) WatchStream(name event.StreamName) gateway.Watch {
 // WatchWaits subscribes to the inboxes and calls of a thread.
 func (r reader) WatchWaits(id event.ThreadID) gateway.Watch { return r.Machine.WatchWaits(id) }
 
-// KeyIndex returns the last log entry that changed a key.
+// KeyIndex returns the index of the last log entry that changed an access key.
 func (r reader) KeyIndex(ctx context.Context) (uint64, error) { return r.node.KeyIndex(ctx) }
 
 // leases uses the node for the times of leases, which the leader decides, and the state for their holders.
@@ -142,11 +143,11 @@ func (s subscriptions) valid(all []event.Subscription) []event.Subscription {
 	return slices.DeleteFunc(all, func(w event.Subscription) bool { return access.Expired(s.AccessReader, w.Owner, now) })
 }
 
-// Unserved reports whether one of these runs is ready, and no host for it is alive.
+// Unserved reports whether a run that matches the filter is ready, while no host that could claim it is alive.
 func (s subscriptions) Unserved(runs event.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
 
-// Unclaimed reports in ok whether one of these runs is ready, which means that its hosts have no room for it. newestHost grows when
-// a further host begins to take such runs.
+// Unclaimed reports in ok whether a run that matches the filter is ready. A host with room would have claimed it at once,
+// so all its hosts are full or gone. newestHost is a number that grows when a further host begins to take such runs.
 func (s subscriptions) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	return s.node.Claims().Unclaimed(runs)
 }

@@ -39,7 +39,8 @@ func (t stepCall) asProbed() probe.Step {
 	return probe.Step{Name: t.name(), Key: t.key, Once: !t.mayRepeat}
 }
 
-// probed performs the body of a step, and reports its call and its return to the probe.
+// probed performs the body of a step, and reports its call and its return to the probe. The body is all that a step without an
+// outcome does, including the storing of its outcome. [stepCall.probedWork] wraps only the user's function.
 func (t stepCall) probed(ctx context.Context, begin record, do body) (record, error) {
 	x := t.outer.execution
 	x.probe.Called(t.asProbed())
@@ -73,7 +74,8 @@ type probedRun struct{ x *execution }
 func (r probedRun) Rests() (due event.Time, ok bool) {
 	_, until, ok := r.x.idleState()
 	if until != 0 {
-		// The run's clock has only the skips since its claim, but the test counts all skips.
+		// A test skips waits by moving the cluster's time ahead. The run's clock has only the skips since its claim, but the test
+		// counts all skips.
 		until += event.Time(r.x.clock.skippedBefore)
 	}
 	return until, ok
@@ -82,6 +84,7 @@ func (r probedRun) Rests() (due event.Time, ok bool) {
 // HasNews reports whether the run is about to go on: it is not idle, or an awaited message or child's result has arrived.
 func (r probedRun) HasNews(ctx context.Context) bool {
 	awaited, _, ok := r.x.idleState()
+	// A run that is not idle goes on. An idle run that waits only for timers has no news.
 	if !ok || !awaited.Message && len(awaited.Calls) == 0 {
 		return !ok
 	}

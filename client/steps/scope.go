@@ -16,6 +16,9 @@ import (
 
 var errNoScope = errors.New("steps: the context must descend from the one that Run gives to the agent")
 
+// A step can call further steps, so steps form a tree. This file has the scopes, which are the inner nodes of that tree. They
+// give each step a name that is the same on every host, so that a later host finds the step's stored result.
+
 // scope is the agent itself, or one attempt of a step. It numbers the names of the steps directly inside it: the second step
 // "model" in the step "outer#1" is "outer#1/model#2". The context that the agent or a function gets carries its scope.
 type scope struct {
@@ -36,7 +39,7 @@ type scope struct {
 
 	// The following are protected by the mutex of openSteps.
 	open     int  // steps directly inside it
-	resuming int  // those of them that continue a wait of an earlier host, and are not parked yet
+	resuming int  // those of them that continue a wait of an earlier host, and have not begun to wait again
 	done     bool // returned is closed
 
 	mu          sync.Mutex
@@ -47,8 +50,8 @@ type scope struct {
 }
 
 // source is the run and the name under which a step first began. The step's idempotency key comes from them. Usually that is
-// this run. But a tool can continue one that a failed run has begun after the same approval. The source of that tool, and
-// of the steps in it, is then in that earlier run.
+// this run. The exception: a person approves a tool call, and the run fails while the tool works. A later run then executes the
+// same approved call. It must use the same key, so the source of that tool, and of the steps in it, is in the failed run.
 type source struct {
 	runID     event.RunID
 	name      string        // empty for the agent
@@ -72,6 +75,7 @@ func innerPrefix(name string) string {
 // newScope returns the scope of a step, or that of the agent if name is empty.
 func newScope(x *execution, parent *scope, name string, from source) *scope {
 	prefix := innerPrefix(name)
+	// These are the steps that earlier hosts have called in this scope: first those in the source's run, then those in this run.
 	expected := append(from.histories.expected(innerPrefix(from.name)), x.journal.expected(prefix)...)
 	return &scope{
 		execution: x, parent: parent, prefix: prefix, source: from, began: time.Now(), continued: len(expected) > 0,
@@ -83,6 +87,8 @@ func newScope(x *execution, parent *scope, name string, from source) *scope {
 func (t stepCall) newScope() *scope {
 	outer := t.outer
 	s := newScope(outer.execution, outer, t.name(), t.source)
+	// The attempt inherits inTool, once and the deadline from the scope around it. Only a tool has a callID. The step's own
+	// timeout can only make the deadline earlier.
 	s.inTool, s.once, s.deadline = outer.inTool || t.callID != "", outer.once || !t.mayRepeat, outer.deadline
 	if own := s.began.Add(t.timeout); t.timeout != 0 && (s.deadline.IsZero() || own.Before(s.deadline)) {
 		s.deadline = own
@@ -90,13 +96,14 @@ func (t stepCall) newScope() *scope {
 	return s
 }
 
-// history returns what earlier hosts have stored about a step directly in this scope, in this run and in the source.
+// history returns what earlier hosts have stored about a step directly in this scope. local is its numbered name. If the scope
+// continues one of a failed run (see [source]), the attempts and the outcome in that run count, too.
 func (s *scope) history(local string) stepHistory {
-	p, before := s.execution.journal.history(s.prefix+local), s.source.histories.steps[s.source.inner(local).name]
-	p = p.following(before)
-	p.outcome = cmp.Or(p.outcome, before.outcome)
-	p.cancelled = p.cancelled || before.cancelled
-	return p
+	merged, inSource := s.execution.journal.history(s.prefix+local), s.source.histories.steps[s.source.inner(local).name]
+	merged = merged.following(inSource)
+	merged.outcome = cmp.Or(merged.outcome, inSource.outcome)
+	merged.cancelled = merged.cancelled || inSource.cancelled
+	return merged
 }
 
 type scopeKey struct{}
@@ -133,7 +140,8 @@ func (s *scope) number(name string) string {
 	return name + "#" + strconv.Itoa(s.uses[name])
 }
 
-// decide is for [Changed]. It calls decision only the first time for each name, and gives all callers that result.
+// decide is for [Changed], with which an agent chooses between its old and its new code. It calls decision only the first time
+// for each name, and gives all callers that result.
 func (s *scope) decide(name string, decision func() (bool, error)) (bool, error) {
 	s.mu.Lock()
 	if s.changes[name] == nil {

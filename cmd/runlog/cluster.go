@@ -69,7 +69,7 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// printCluster prints one line per node.
+// printCluster prints one line per node, and the cluster's compatibility level, which decides what features it can use.
 func printCluster(t *cli.Terminal, cluster *client.Cluster) error {
 	leader := cluster.Leader
 	if leader == "" {

@@ -46,7 +46,7 @@ func (c *doctorCmd) Run(ctx context.Context, t *cli.Terminal, all *commandLine) 
 	} else if err := node.examine(ctx, &e); err != nil {
 		return err
 	}
-	// The level is that of the finding that no server responds.
+	// If no server responds, that finding counts as a problem, not only as a warning.
 	e.Cluster(ctx, doctor.Problem)
 	if c.Output == "json" {
 		err = cli.PrintJSON(t.Out, e.Report)
@@ -101,7 +101,9 @@ func (c *serveCmd) examine(ctx context.Context, e *doctor.Examination) error {
 	if cfg.Security.Folder, err = c.folder(slog.New(slog.DiscardHandler)); err == nil {
 		err = withFlags(cfg.Security.CheckDir(c.Data))
 	}
+	// The last argument says whether the node should serve HTTPS.
 	e.Node(ctx, &cfg, err, c.Secure != nil && !c.PlainHTTP)
+	// A check must not create the archive's directory, so create is false. Taken says whether the node is running.
 	if store, err := c.openArchive(false); err != nil {
 		doctor.NoBucket(&e.Report, dirlock.Taken(c.Data), err)
 	} else if store != nil {

@@ -2,14 +2,23 @@ package places
 
 import "github.com/runlog/runlog/event"
 
-// waits counts what can keep a run waiting on its host, over all agents. The zero value is empty.
+// This file has the counts with which [Gate.Unblocks] finds one kind of deadlock. For example, a caller has the only slot of its
+// agent, and waits for a child. The child needs a slot in a limit ([event.Limit]). That slot is kept by a third run, whose host
+// has died. The third run cannot get a new host, because the caller has the agent's slot.
+//
+// A run is ready while it waits for a slot or a host. It is stalled if it has a host, but waits to get its slot in a limit back.
+// The thread of a child is "below" the thread of its caller, and below that of the caller's caller.
+
+// waits counts, over all agents, the reasons for which a run on a host can be waiting: it has a ready descendant, or it or a
+// descendant is stalled. The zero value is empty.
 type waits struct {
 	threads map[event.ThreadID]int         // the ready children below each thread, and the stalled runs in it or below it
-	wanted  map[event.LimitKey]map[int]int // those of them that need a slot in a limit, by their max
-	kept    map[event.LimitKey]int         // the ready runs that keep a slot in a limit
+	wanted  map[event.LimitKey]map[int]int // how many of those runs need a slot in each limit, by their Limit.Max
+	kept    map[event.LimitKey]int         // the ready runs that keep a slot in each limit for their next host
 }
 
-// move records by how much a run changes the numbers of runs on hosts and of ready runs.
+// move records that the state of a run has changed. onHosts is 1 if the run has got a host, -1 if it has left one, and otherwise
+// 0. ready says in the same way whether the run has become ready, or is no longer ready.
 func (w *waits) move(r Run, onHosts, ready int) {
 	if w.threads == nil {
 		*w = waits{make(map[event.ThreadID]int), make(map[event.LimitKey]map[int]int), make(map[event.LimitKey]int)}
@@ -25,9 +34,11 @@ func (w *waits) move(r Run, onHosts, ready int) {
 	}
 }
 
-func (w *waits) add(r Run, n int) {
+// add counts a stalled run or a ready child as a reason for all its callers to wait, and as a run that wants a slot in its limit,
+// if it does. A negative delta takes that back.
+func (w *waits) add(r Run, delta int) {
 	for caller := range r.Callers() {
-		increase(w.threads, caller, n)
+		increase(w.threads, caller, delta)
 	}
 	if !r.NeedsLimit && !r.Stalled {
 		return
@@ -37,21 +48,21 @@ func (w *waits) add(r Run, n int) {
 	if byMax == nil {
 		byMax = make(map[int]int)
 	}
-	increase(byMax, r.Limit.Max, n)
+	increase(byMax, r.Limit.Max, delta)
 	setOrDelete(w.wanted, key, byMax, len(byMax) > 0)
 }
 
 // blocked reports whether a run wants a slot in a limit whose slots are all kept by ready runs.
 func (w *waits) blocked(key event.LimitKey) bool {
-	for most := range w.wanted[key] {
-		if w.kept[key] >= most {
+	for slots := range w.wanted[key] {
+		if w.kept[key] >= slots {
 			return true
 		}
 	}
 	return false
 }
 
-// inAll reports whether the run of each of these threads can be waiting.
+// inAll reports whether each of these threads has a reason for its run to wait.
 func (w *waits) inAll(threads map[event.ThreadID]struct{}) bool {
 	for thread := range threads {
 		if w.threads[thread] == 0 {

@@ -26,7 +26,7 @@ type Options struct {
 	ReadOnly bool   // fails with [badger.ErrTruncateNeeded] if the last process that wrote was killed
 	// TxnBytes and TxnKeys are the size that one transaction must be able to have.
 	TxnBytes, TxnKeys int64
-	// Filler is a prefix for keys that nothing else uses: see [DB.Compact].
+	// Filler is a key prefix that nothing else uses. [DB.Compact] writes zeros under it, to make Badger start new files.
 	Filler []byte
 	Logger *slog.Logger
 }
@@ -42,14 +42,15 @@ func Open(o Options) (*DB, error) {
 		}
 	}
 	log := &badgerLog{log: o.Logger}
-	size, large, err := memTableSize(o.Dir)
+	size, logsMayNotFit, err := memTableSize(o.Dir)
 	if err != nil {
 		return nil, err
 	}
 	opt := settings(o, log, size)
 	// A killed process may have left logs of memtables that do not fit into a memtable of the chosen size. Open the directory
-	// once with the largest size, and close it. That writes the logs to tables, after which any size works.
-	if large {
+	// once with the largest size that any version has used, and close it. That writes the logs to tables, after which any size
+	// works.
+	if logsMayNotFit {
 		opt = opt.WithMemTableSize(largestMemTable)
 		if !o.ReadOnly {
 			db, err := openBadger(opt)
@@ -109,8 +110,8 @@ func settings(o Options, log badger.Logger, memTable int64) badger.Options {
 		WithCompactL0OnClose(false)
 	opt.TableSizeMultiplier = 1 // a merge builds up to 13 tables at once, and each takes twice its size of memory
 	if o.Dir == "" {
-		// There is no value log, so a value has at most 1 MiB and counts in its transaction. This memtable allows
-		// transactions of 2.4 MiB, which is enough for o.TxnBytes and one such value.
+		// There is no value log, so a value has at most 1 MiB and counts in its transaction. The largest memtable of this
+		// version allows transactions of 2.4 MiB, which is enough for o.TxnBytes and one such value.
 		opt = opt.WithMemTableSize(mostMemTable).WithValueThreshold(1 << 20)
 	}
 	return opt
@@ -130,6 +131,7 @@ func openBadger(opt badger.Options) (db *badger.DB, err error) {
 			}
 		}
 	}()
+	// After a kill, countOrphans lets Badger's garbage collection find the values whose keys were never written.
 	if err = countOrphans(opt); err == nil {
 		db, err = badger.Open(opt)
 	}

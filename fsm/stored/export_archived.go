@@ -16,16 +16,17 @@ import (
 // BlockReader returns the checked contents of blocks, in their order.
 type BlockReader func(ctx context.Context, blocks []Block) ([][]byte, error)
 
-// archiveFilter decides what an export or a digest has of archived runs. Each node drops its copies at its own time, so
-// they are not part of the replicated state.
+// archiveFilter decides which keys of archived runs go into an export, or into a digest of the state. A node can still have a
+// local copy of an archived run's events. Each node drops its copies at its own time, so they are not part of the replicated
+// state.
 type archiveFilter struct {
 	txn     *badger.Txn
 	archive *Archive
 	// withEvents says that the export has the events of archived runs, and no pointers or packs.
 	withEvents bool
 
-	last     StreamID // the log that was looked up last; the keys of a log come one after the other
-	archived bool     // that log has a pointer
+	last     StreamID // the run or stream that was looked up last; its keys come one after the other
+	archived bool     // it has a pointer into a pack
 	copied   bool     // this node also has all its records; set only with withEvents
 }
 
@@ -51,6 +52,7 @@ func (f *archiveFilter) omits(key []byte) (bool, error) {
 	return false, nil
 }
 
+// lookUp sets f.archived and f.copied for a run or stream.
 func (f *archiveFilter) lookUp(sid StreamID) error {
 	if sid == f.last || f.archive.Packs == 0 {
 		return nil
@@ -81,7 +83,8 @@ type blockStart struct {
 	first event.Offset
 }
 
-// archived writes what an export with events has instead of the pointers and packs.
+// archived completes an export with events. Instead of pointers and packs, it writes the segments of the runs that are only in
+// the bucket, and then the archive's settings without any packs.
 func (x *exporter) archived(txn *badger.Txn) error {
 	// The archive was never set, so it has no stored state.
 	if x.filter.archive.SetAt == 0 {

@@ -32,6 +32,7 @@ func (at *Merging) Step(txn *badger.Txn, w *Writer, r *Run) (complete bool, err 
 		*at = Merging{sid: r.SID}
 	}
 	m := merger{packer: w.Packer, sid: r.SID, first: at.next, chain: at.chain}
+	// The capacity is only an estimate. A short run does not need the buffer of a whole merged segment.
 	m.buf = make([]byte, 0, min(r.Bytes+r.Bytes/4, mergedSegmentBytes))
 	// One step writes only one segment, so put stops the merger with errEnough.
 	m.put = func(first event.Offset, count int, value []byte) error {
@@ -71,6 +72,7 @@ type merger struct {
 	put    func(first event.Offset, count int, value []byte) error
 	each   func(event.Record) bool // gets all records; can be nil
 
+	// The segment that is being gathered: the offset of its first record, the number of its records, and the chain before them.
 	first  event.Offset
 	count  int
 	before uint64
@@ -120,6 +122,7 @@ func (m *merger) flush() error {
 	}
 	value := m.ready
 	if value == nil {
+		// The last argument of segmentHeader only reserves memory for the compressed records.
 		value = m.packer.compress(segmentHeader(segmentCompressed, m.count, m.before, m.chain, len(m.buf)/2), m.buf)
 	}
 	err := m.put(m.first, m.count, value)

@@ -15,10 +15,10 @@ type ThreadSum struct {
 	Summary projection.ThreadSummary
 	Runs    uint64   // how many runs it covers
 	Last    StreamID // the last of them
-	Deleted uint64   // the thread's [ThreadHead.Losses] at that time
+	Deleted uint64   // the thread's [ThreadHead.Losses] at that time, so not a plain count
 }
 
-// Deleted returns how many runs of the thread were deleted.
+// Deleted returns how many runs of the thread were deleted: all that were created (Next), less those that exist (Live).
 func (t *ThreadHead) Deleted() uint64 { return uint64(t.Next) - t.Live }
 
 // Losses returns a number that changes when a run of the thread is deleted. Its high bits have the thread's cycle, which tells it from a
@@ -35,8 +35,8 @@ func threadSumKey(id event.ThreadID) []byte {
 	return append([]byte{KeyThreadSum}, thread[:]...)
 }
 
-// GetThreadSum returns the cached summary of a thread. The result is zero if there is none, if it cannot be read, or if it was
-// computed by other rules than version names.
+// GetThreadSum returns the cached summary of a thread. version names the current rules for summaries. The result is zero if there
+// is no summary, if it cannot be read, or if it was stored with another version.
 func GetThreadSum(txn *badger.Txn, id event.ThreadID, version string) ThreadSum {
 	value, _, err := badgerdb.LookUp(txn, threadSumKey(id))
 	r := encoding.Read(value)

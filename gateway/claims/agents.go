@@ -12,16 +12,19 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// listAgents is GET /v1/agents. Only the leader knows the hosts. The rest is from this node's state, after it has caught up.
+// listAgents is GET /v1/agents. For each agent, it lists the counts of its runs, its live hosts and its settings. Only the leader
+// knows the hosts. The rest is from this node's state, after it has caught up.
 func (api *API) listAgents(c *gin.Context) error {
 	ctx := c.Request.Context()
 	if err := api.State.Freshen(ctx); err != nil {
 		return err
 	}
+	// The list needs a compatibility level that the cluster has only after all its members are upgraded.
 	if api.Claims.Roster().Level < event.LevelJobs {
 		return raftlog.ErrUpgrading
 	}
-	service, err := api.Claims.Service(ctx)
+	// The leader knows each agent's live hosts, and how long its oldest ready run has waited.
+	fromLeader, err := api.Claims.Service(ctx)
 	if err != nil {
 		return err
 	}
@@ -35,7 +38,7 @@ func (api *API) listAgents(c *gin.Context) error {
 		}
 		return rows[name]
 	}
-	for name, s := range service {
+	for name, s := range fromLeader {
 		row(name).Hosts, row(name).OldestReadyMs = s.Hosts, s.OldestReadyMs
 	}
 	settings := api.Claims.Agents()

@@ -26,7 +26,7 @@ const (
 	spreadOver = dismissFor / 2
 	// serveFor is the time between two dismissals. It is longer than a long poll of the client packages.
 	serveFor = 9 * time.Second
-	// returnWait is how long a long poll waits that comes back after it has spent its time at other nodes.
+	// returnWait limits the wait of a dismissed long poll that returns with its time used up: see [dismissal.pollTime].
 	returnWait = 100 * time.Millisecond
 	// checkEvery is how often a node that is up to date checks whether it has become stale.
 	checkEvery = 500 * time.Millisecond
@@ -38,7 +38,7 @@ type dismissal struct {
 	away  sync.Map     // the polls of the last dismissal: see [dismissal.pollTime]
 }
 
-// C returns a channel that is closed during a dismissal, or when the next one begins.
+// C returns the channel on which readers wait for a dismissal. It is closed when one begins, and replaced when that one ends.
 func (d *dismissal) C() chan struct{} {
 	c, _ := d.begun.Load().(chan struct{})
 	return c

@@ -16,7 +16,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// This file reads the body of a replay while it arrives, and splits it into events.
+// In a replay, a host sends a run's events from the start, although the log already has some of them. This file reads the body
+// of such a request while it arrives, and splits it into events.
 
 // piece is the part of a body that arrived together.
 type piece struct {
@@ -93,7 +94,7 @@ const byteOrderMark = "\ufeff"
 type eventStream struct {
 	r     io.Reader
 	buf   []byte
-	free  func() // returns the buffer's bytes to the budget; nil: it has none
+	free  func() // returns the buffer's bytes to request.LargeBodies; nil for a small buffer
 	start int    // of the value that is being read
 	at    int    // how much of buf was scanned
 	index int    // of the next event
@@ -132,6 +133,7 @@ func (s *eventStream) piece() piece {
 			p.err = s.invalid(err.Error())
 			return p
 		}
+		// Reject an interrupt whose expiresAt is misspelled or is no valid time.
 		if p.err = request.CheckExpiries([]event.Event{e}, s.index); p.err != nil {
 			return p
 		}
@@ -146,7 +148,7 @@ func (s *eventStream) invalid(reason string) error {
 	return &event.InvalidEvent{Index: s.index, Reason: reason}
 }
 
-// grow makes room for a longer event, within the memory for all large bodies.
+// grow makes room for a longer event. A large buffer counts in request.LargeBodies, the memory budget of all large bodies.
 func (s *eventStream) grow() error {
 	size := max(request.SmallBodyBytes, 2*cap(s.buf))
 	if size > request.SmallBodyBytes {

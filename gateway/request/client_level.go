@@ -7,8 +7,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// ClientLevel returns the level of the package that has sent a request. It is 0 for other clients, and for packages before
-// [event.LevelConversations]. A frontend on another origin uses the parameter, because a header would need a preflight request.
+// ClientLevel returns the compatibility level that one of runlog's client packages has sent with a request. It is 0 for other
+// clients, and for packages before [event.LevelConversations]. A frontend on another origin sends it as a query parameter,
+// because a header would need a CORS preflight request.
 func ClientLevel(r *http.Request) event.Level {
 	text := r.Header.Get("Runlog-Client-Level")
 	if text == "" {

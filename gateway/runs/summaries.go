@@ -12,7 +12,7 @@ type Summaries interface {
 	RunSummary(ctx context.Context, id event.RunID) (event.Summary, error)
 }
 
-// addSummaries adds the summary to each run of a list.
+// addSummaries adds the summary to each run of a list. It does nothing if the gateway is configured without Summaries.
 func (api *API) addSummaries(ctx context.Context, runs []event.Run) error {
 	if api.Summaries == nil {
 		return nil

@@ -20,34 +20,34 @@ type sharedBuffers struct {
 
 type bufferKey struct {
 	run  event.RunID
-	form string
+	form string // the format in which the tails send events, such as server-sent events
 }
 
 // join adds a tail of a run. Its [flow.Watch] must be open until it leaves.
-func (e *sharedBuffers) join(run event.RunID, frame *framer) *sharedBuffer {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (bs *sharedBuffers) join(run event.RunID, frame *framer) *sharedBuffer {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
 	key := bufferKey{run, frame.form}
-	n := e.all[key]
-	if n == nil {
-		n = &sharedBuffer{of: e, key: key, frame: *frame}
-		n.fanOut.buffer = n
-		if e.all == nil {
-			e.all = make(map[bufferKey]*sharedBuffer)
+	buffer := bs.all[key]
+	if buffer == nil {
+		buffer = &sharedBuffer{of: bs, key: key, frame: *frame}
+		buffer.fanOut.buffer = buffer
+		if bs.all == nil {
+			bs.all = make(map[bufferKey]*sharedBuffer)
 		}
-		e.all[key] = n
-		e.runs.Add(1)
+		bs.all[key] = buffer
+		bs.runs.Add(1)
 	}
-	n.tails.Add(1)
-	return n
+	buffer.tails.Add(1)
+	return buffer
 }
 
-func (e *sharedBuffers) leave(n *sharedBuffer) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if n.tails.Add(-1) == 0 {
-		delete(e.all, n.key)
-		e.runs.Add(-1)
+func (bs *sharedBuffers) leave(buffer *sharedBuffer) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if buffer.tails.Add(-1) == 0 {
+		delete(bs.all, buffer.key)
+		bs.runs.Add(-1)
 	}
 }
 
@@ -61,11 +61,11 @@ type sharedBuffer struct {
 	reading sync.Mutex // held by the tail that reads for all
 	last    atomic.Pointer[span]
 
-	fanOut fanOut
+	fanOut fanOut // writes new events to all tails that wait for them
 }
 
 // shared reports whether more than one tail uses it.
-func (n *sharedBuffer) shared() bool { return n.tails.Load() > 1 }
+func (buffer *sharedBuffer) shared() bool { return buffer.tails.Load() > 1 }
 
 // span is a part of a run as text. It never changes. The next span can use the same memory and add text after
 // the end of this one.
@@ -79,16 +79,17 @@ type span struct {
 	text  []byte
 }
 
-// spanBytes limits the text to which more events are added. While slow readers take older text, it stays in memory.
-// So all of them together hold at most what the run has received within flow.Config.FlushTimeout.
+// spanBytes is the size from which a span's text is not extended, and a new span begins. An old span stays in memory while a slow
+// reader is still receiving it. Such a write can take at most flow.Config.FlushTimeout. So all old spans together hold at most
+// what the run has received in that time.
 const spanBytes = 64 << 10
 
 // allBuffersBytes is the memory for the text of all runs together. If there are many runs, each has less than spanBytes.
 const allBuffersBytes = 16 << 20
 
 // share returns the limit for the text of one run.
-func (e *sharedBuffers) share() int {
-	return min(spanBytes, allBuffersBytes/int(max(1, e.runs.Load())))
+func (bs *sharedBuffers) share() int {
+	return min(spanBytes, allBuffersBytes/int(max(1, bs.runs.Load())))
 }
 
 func (s *span) end() event.Offset { return s.first + event.Offset(len(s.ends)) }
@@ -109,13 +110,13 @@ func (s *span) serves(version uint64, from event.Offset) bool {
 
 // upTo returns a span that a tail at that offset can send. It is as new as the version that the tail has seen. It
 // returns nil if the tail must read by itself.
-func (n *sharedBuffer) upTo(ctx context.Context, reader Reader, version uint64, from event.Offset) (*span, error) {
-	if s := n.last.Load(); s.serves(version, from) {
+func (buffer *sharedBuffer) upTo(ctx context.Context, reader Reader, version uint64, from event.Offset) (*span, error) {
+	if s := buffer.last.Load(); s.serves(version, from) {
 		return s, nil
 	}
-	n.reading.Lock()
-	defer n.reading.Unlock()
-	s, most := n.last.Load(), n.of.share()
+	buffer.reading.Lock()
+	defer buffer.reading.Unlock()
+	s, most := buffer.last.Load(), buffer.of.share()
 	switch {
 	// Another tail has read the events while this one waited for the lock.
 	case s.serves(version, from):
@@ -126,7 +127,7 @@ func (n *sharedBuffer) upTo(ctx context.Context, reader Reader, version uint64, 
 	case s == nil || from > s.end() || len(s.text) >= most:
 		s = &span{first: from}
 	}
-	page, err := reader.Records(ctx, n.key.run, s.end(), flow.ChunkRecords, most)
+	page, err := reader.Records(ctx, buffer.key.run, s.end(), flow.ChunkRecords, most)
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
 		return nil, nil // this node has replaced its state, as in a repair, and has not caught up yet
 	}
@@ -136,9 +137,9 @@ func (n *sharedBuffer) upTo(ctx context.Context, reader Reader, version uint64, 
 	}
 	next := &span{version: version, tail: page.Tail, ended: page.Ended, first: s.first, ends: s.ends, text: s.text}
 	for i := range page.Records {
-		next.text = n.frame.append(next.text, &page.Records[i])
+		next.text = buffer.frame.append(next.text, &page.Records[i])
 		next.ends = append(next.ends, len(next.text))
 	}
-	n.last.Store(next)
+	buffer.last.Store(next)
 	return next, nil
 }

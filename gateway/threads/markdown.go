@@ -15,7 +15,9 @@ func (api *API) getMarkdown(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// The parameter head selects a branch by its last run. Without it, exported chooses the newest branch.
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	// finish returns the first error in the query, or waits until this node is as up to date as the request requires.
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}

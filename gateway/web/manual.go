@@ -13,13 +13,14 @@ import (
 )
 
 // getManual is GET /docs/{page}. The page is a path below docs, for example howto/monitor.md. A node
-// serves the manual of its own version, so the links of alarms work in every network. All links and redirects are
-// relative, because a proxy can serve the node below a path.
+// serves the manual of its own version, so the links in monitoring alerts work without access to the internet. All links and
+// redirects are relative, because a proxy can serve the node below a path. manual.Root gives the "../" that lead back to /docs/.
 func getManual(c *gin.Context) error {
 	name := strings.TrimPrefix(c.Param("page"), "/")
 	if to, moved := docs.Moved[name]; moved {
 		return redirect(c, http.StatusMovedPermanently, manual.Root(name)+to)
 	}
+	// Below /docs/source/ are the unchanged files, such as the Markdown of a page.
 	if file, ok := strings.CutPrefix(name, manual.Sources); ok {
 		return getManualSource(c, file)
 	}
@@ -80,7 +81,8 @@ func getManualIndex(c *gin.Context) error {
 // manualRules limit what a page of the manual can load.
 const manualRules = "default-src 'none'; script-src 'self'; img-src 'self'; style-src 'unsafe-inline'; form-action 'self'"
 
-// sendManualPage sends HTML, after it has added the version to its addresses of the web UI's files.
+// sendManualPage sends HTML. Pages use files of the web UI, whose addresses must contain the hash of the build, so that browsers
+// can cache them for ever. sendManualPage inserts that hash.
 func sendManualPage(c *gin.Context, page []byte) error {
 	site, err := loadSite()
 	if err != nil {

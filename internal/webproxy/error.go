@@ -15,7 +15,7 @@ type Error struct {
 
 // Explain wraps err in an [Error] if [http.ProxyFromEnvironment] has a proxy for target. Otherwise it returns err.
 func Explain(err error, target *url.URL) error {
-	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: target}) // the request has reported an invalid variable
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: target}) // if the variable is invalid, err already says so
 	if err == nil || proxy == nil {
 		return err
 	}

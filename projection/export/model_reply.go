@@ -36,7 +36,7 @@ var modelStep = regexp.MustCompile(`(^|/)model:[^/]*$`)
 // ReadAnswer reads the event of a step record, which must be valid JSON. ok reports whether the record has a reply of this model in this
 // format. If the reply has Emitted > 0, it shares memory with raw until [Answer.WithTexts] is called.
 func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
-	record, f := field(raw, "event"), formatSpecs[format]
+	record, spec := field(raw, "event"), formatSpecs[format]
 	if !modelStep.MatchString(text(record, "step")) {
 		return a, false
 	}
@@ -49,8 +49,9 @@ func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
 		a.value, a.Emitted = shared, emitted
 	}
 	a.MessageID = text(a.value, "messageId")
-	named := text(a.value, "model")
-	ok = a.MessageID != "" && text(a.value, "format") == f.stored && (named == model || f.modelInPath && named == nameInPath(model))
+	storedModel := text(a.value, "model")
+	// The record must have this format and this model. With some APIs, only the URL of the request names the model.
+	ok = a.MessageID != "" && text(a.value, "format") == spec.stored && (storedModel == model || spec.modelInPath && storedModel == nameInPath(model))
 	if ok && a.Emitted == 0 {
 		a = a.withPieces(a.value)
 	}
@@ -74,7 +75,7 @@ func nameInPath(model string) string {
 
 // Size returns the number of bytes that the reply has.
 func (a Answer) Size() int {
-	const sliceBytes = 24
+	const sliceBytes = 24 // the size of a slice header
 	size := len(a.value) + sliceBytes*cap(a.pieces)
 	for _, piece := range a.pieces {
 		size += len(piece)
@@ -96,18 +97,19 @@ func (a Answer) WithTexts(events []json.RawMessage) (Answer, bool) {
 		return a, true
 	}
 	all, rest := array(events...), a.value
-	var pieces [][]byte
-	for size := 0; len(pieces) <= 2*maxReferences && size <= maxSharedBytes; {
+	// Each reference adds two fragments: the JSON before it, and the text that replaces it.
+	var fragments [][]byte
+	for size := 0; len(fragments) <= 2*maxReferences && size <= maxSharedBytes; {
 		at := bytes.Index(rest, []byte(`{"runlog.textAt":`)) // inside a string, the quotes would be escaped
 		if at < 0 {
-			return a.withPieces(bytes.Join(append(pieces, rest), nil)), true
+			return a.withPieces(bytes.Join(append(fragments, rest), nil)), true
 		}
 		end := scan.ValueEnd(rest, at)
 		found := valueAt(all, field(rest[at:end], "runlog.textAt"))
 		if !scan.IsString(found) {
 			break
 		}
-		pieces, rest, size = append(pieces, rest[:at], found), rest[end:], size+len(found)
+		fragments, rest, size = append(fragments, rest[:at], found), rest[end:], size+len(found)
 	}
 	return a, false
 }
@@ -166,7 +168,8 @@ func cutNumber(id string) (rest string, found bool) {
 	return id, false
 }
 
-// replyIDs returns the ids that the message's reply can have.
+// replyIDs returns the ids that the message's reply can have. An activity message can be a part of a reply, too, such as a
+// generated picture.
 func (m *message) replyIDs() []string {
 	if m.role != "assistant" && m.role != "activity" {
 		return nil

@@ -36,10 +36,12 @@ func (a Answer) WithoutThinking() Answer {
 // IsSignedThinking reports whether a reasoning message of a transcript can be Anthropic's signed thinking.
 func IsSignedThinking(reasoning json.RawMessage) bool {
 	encrypted, metadata := text(reasoning, "encryptedValue"), field(reasoning, "metadata")
-	isOfResponses := strings.HasPrefix(encrypted, openAIEncrypted) ||
+	// Reasoning from OpenAI's Responses API has an encryptedValue, too. It is recognised by the beginning of that value, or by
+	// the id of its item.
+	isFromOpenAI := strings.HasPrefix(encrypted, openAIEncrypted) ||
 		strings.HasPrefix(encrypted, `{"id":`) || strings.HasPrefix(encrypted, `{"encrypted_content":`) || // of TanStack AI
 		strings.HasPrefix(text(metadata, "openai-agents", "id"), "rs_")
-	return encrypted != "" && !isOfResponses || containsSignature(metadata, signatureDepth)
+	return encrypted != "" && !isFromOpenAI || containsSignature(metadata, signatureDepth)
 }
 
 // containsSignature searches a JSON value for a signature that can be Anthropic's, at most depth levels deep.
@@ -50,7 +52,8 @@ func containsSignature(value []byte, depth int) bool {
 	if scan.IsArray(value) {
 		return slices.ContainsFunc(objects(value), func(v json.RawMessage) bool { return containsSignature(v, depth-1) })
 	}
-	switch origin, _, _ := strings.Cut(text(value, "format"), "-"); origin { // OpenRouter names it
+	// OpenRouter names the provider at the beginning of the field "format", before a hyphen.
+	switch origin, _, _ := strings.Cut(text(value, "format"), "-"); origin {
 	case "anthropic":
 		return true
 	case "openai", "azure", "google", "xai":
@@ -61,6 +64,7 @@ func containsSignature(value []byte, depth int) bool {
 		var found bool
 		switch string(name) {
 		case "input", "args": // the arguments of a call can have any names
+		// Providers and gateways use these names for a signature, or for encrypted thinking.
 		case "signature", "redactedData", "redactedContent", "reasoning_opaque":
 			found = len(stringBody(v)) > 0
 		case "type":

@@ -94,7 +94,8 @@ func (b *Builder) addToStep(r event.Record, f fields) {
 	s := b.named[name]
 	if s == nil && begins {
 		s = b.insert(name, r)
-		// In a retry, a step can have an outcome without a "begin". The records below %graph, which LangGraph's adapter writes, are left out.
+		// If this run retries a failed run, a step can have an outcome without a "begin". The records below %graph, which
+		// LangGraph's adapter writes, are left out.
 	} else if s == nil && b.run.RetryOf != "" && f.text("step") != "" && !strings.Contains("/"+name, "/%graph") {
 		s = b.insert(name, r) // a wait or an interrupted step that has begun in the failed run
 		b.bytes -= s.size()
@@ -143,7 +144,8 @@ func (b *Builder) insert(name string, first event.Record) *step {
 	return s
 }
 
-// begin starts an attempt. A step that has failed begins again if the step around it does.
+// begin starts an attempt, and clears the step's outcome. There can be one, because a failed step runs again when the step around
+// it does.
 func (s *step) begin(r event.Record, f fields) {
 	if len(s.Attempts) == maxAttempts {
 		s.Attempts, s.AttemptsOmitted = slices.Delete(s.Attempts, 0, 1), s.AttemptsOmitted+1
@@ -157,7 +159,8 @@ func (s *step) begin(r event.Record, f fields) {
 func (s *step) end(r event.Record, f fields) {
 	interrupted := string(f["interrupted"]) == "true"
 	if a := &s.Attempts[len(s.Attempts)-1]; a.EndedAt == 0 && !interrupted {
-		// The start record of a quick step is stored together with its result.
+		// The start record of a quick step is stored together with its result, so its time is too late. tookMs gives the real
+		// start. The time stays above 0, however large tookMs is.
 		a.StartedAt = max(min(a.StartedAt, r.Time-event.Time(f.number("tookMs"))), 1)
 		a.EndedAt, a.Error = r.Time, cut(f.text("error"), maxTextBytes)
 		s.StartedAt = min(s.StartedAt, a.StartedAt)
@@ -223,8 +226,8 @@ func (b *Builder) Tree(run Run) (event.StepTree, error) {
 			}
 			read += len(raw)
 		}
-		for i := range s.Attempts {
-			s.Attempts[i].Host = b.hosts[s.Attempts[i].Epoch]
+		for attempt := range s.Attempts {
+			s.Attempts[attempt].Host = b.hosts[s.Attempts[attempt].Epoch]
 		}
 		out := s.Step
 		out.Usage = s.tokens.list()

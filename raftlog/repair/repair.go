@@ -41,8 +41,8 @@ var (
 // it restores the state that Run has stored as a received snapshot, and replays the log after it. Run waits for the
 // other nodes as long as necessary, with pauses, until ctx ends.
 //
-// A damaged state can come from any node, because log, term and vote are intact, and elections need only these. A
-// damaged log has forgotten entries that this node has acknowledged. It is replaced only by a state that includes
+// If only the state is damaged, any node's state can replace it, because log, term and vote are intact, and elections need only
+// these. A damaged log has forgotten entries that this node has acknowledged. It is replaced only by a state that includes
 // everything in the log of a leader, which a majority without this node must have confirmed: see
 // docs/adr/0056-repair-of-the-log.md. If no node can replace a state, and the state is healthy after all, it is kept.
 //
@@ -81,6 +81,7 @@ type repair struct {
 }
 
 func (r *repair) run(ctx context.Context) (err error) {
+	// Claim fails if the directory belongs to another node, or has another kind of log store.
 	if _, err := datadir.Claim(r.cfg.Dir, r.cfg.NodeID, r.cfg.LogStore); err != nil {
 		return err
 	}
@@ -90,6 +91,7 @@ func (r *repair) run(ctx context.Context) (err error) {
 	if err := r.checkIntactData(); err != nil {
 		return err
 	}
+	// The history counts this node's earlier repairs. If they follow each other closely, the pause before the next one grows.
 	history := recentHistory(r.cfg.Dir)
 	if pause := history.pause(); pause > 0 {
 		r.log.Error("this node repairs itself again and again: its disk or memory may be failing", "repairs", history.Recent, "pause", pause)

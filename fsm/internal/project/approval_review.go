@@ -32,7 +32,8 @@ func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.Thre
 		if errors.Is(err, event.ErrInterruptNotPending) && hasResumed(rd.state, run) {
 			return review, nil
 		}
-		// If a run was deleted or a flush ended during the read, the review begins again.
+		// ErrThreadChanged says that the runs were not all read from the same state, because a run was deleted or a flush ended
+		// meanwhile. Then the review begins again.
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
 			return review, rd.state.StopIfDamaged(err)
 		}
@@ -95,7 +96,7 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	if err != nil {
 		return 0, nil, err
 	}
-	// Find the newest run of the thread, not counting the resuming run itself.
+	// Find the newest run of the thread, not counting the resuming run itself. Each begins with the newest, and stops at false.
 	var newest stored.StreamID
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		newest = r.SID
@@ -136,7 +137,8 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 	if err != nil || len(interrupts) == 0 {
 		return err
 	}
-	// Compute the transcript as the approver saw it. Then add the later runs one by one, and watch each call.
+	// Compute the transcript as the approver saw it. Then add the later runs one by one, and watch each call. reserveFold first
+	// waits until the node has the memory for that.
 	runs := slices.Concat(history, later)
 	if err := reserveFold(ctx, projection.KindTranscript, runs[len(runs)-1].Run.Tail, runs...); err != nil {
 		return err

@@ -18,7 +18,8 @@ type WaitReader struct {
 // NewWaitReader returns a reader of the inboxes and calls in s.
 func NewWaitReader(s *state.State, w *state.Watches) WaitReader { return WaitReader{s, w} }
 
-// Inbox returns the queued runs whose messages a run can take, the oldest first.
+// Inbox returns the inbox of a run, the oldest entry first. A message that arrives while a run works becomes a queued run of its
+// thread. The working run can take such a message and handle it itself. Its inbox has the queued runs for which that is possible.
 func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.InboxRun, err error) {
 	err = rd.state.Lookup(func() error {
 		r, err := rd.state.FindRun(id)
@@ -33,9 +34,9 @@ func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.Inb
 	return runs, rd.state.StopIfDamaged(err)
 }
 
-// Called returns the run that decides a call. A call is how one run creates a child, and thread is the child's thread. The
-// deciding run is the child, or the run that resumes it. id is empty if that run is deleted or was never created. The call counts
-// as ended then.
+// Called returns the run whose outcome is the result of a call. A call is how one run creates a child, and thread is the child's
+// thread. That run is the child itself, or a later run that resumes or retries it. id is empty if that run is deleted or was
+// never created. The call counts as ended then.
 func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error) {
 	err = rd.state.Lookup(func() error {
 		r, over, err := state.FindCall(rd.state, thread)
@@ -47,22 +48,22 @@ func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event
 	return id, ended, rd.state.StopIfDamaged(err)
 }
 
-// FirstOfWork returns the first run of a run's work. A work is a run with the runs that resume or retry it. first is empty
-// if that run is deleted, or if the work began before [event.LevelEndings].
+// FirstOfWork returns the first run of the work to which a run belongs. A work is one run together with the runs that resume or
+// retry it. first is empty if that run is deleted, or if the work began before [event.LevelEndings].
 func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first event.RunID, err error) {
 	err = rd.state.Lookup(func() error {
 		r, err := rd.state.FindRun(id)
 		if err != nil {
 			return err
 		}
-		began, err := rd.state.FindRun(r.Work())
+		candidate, err := rd.state.FindRun(r.Work())
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
 			return nil
 		}
-		// The run that was found is not the first one in two cases. It has resumed an interrupt itself (Answers > 0), so the work
-		// began earlier. Or it is newer than r, so it only has the id of a forgotten run.
-		if err == nil && began.Answers == 0 && began.SID.Order() <= r.SID.Order() {
-			first = began.ID
+		// The candidate is not the first run in two cases. It has resumed an interrupt itself (Answers > 0), so the work began
+		// earlier. Or it was created after r (SID.Order grows with each run), so it only reuses the id of a forgotten run.
+		if err == nil && candidate.Answers == 0 && candidate.SID.Order() <= r.SID.Order() {
+			first = candidate.ID
 		}
 		return err
 	})

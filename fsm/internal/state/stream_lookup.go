@@ -22,8 +22,8 @@ type streamLookup struct {
 	StreamNames stored.NameSet
 }
 
-// FindStream returns the stream with that name. The error is event.ErrStreamNotFound if it is proved that there is
-// none, or damage. It does not check whether the stream's time is over.
+// FindStream returns the stream with that name. The error is event.ErrStreamNotFound only if there certainly is none. If data
+// is missing that should exist, it is stored.ErrDamaged. FindStream does not check whether the stream has expired.
 func (l *streamLookup) FindStream(name event.StreamName) (*stored.Stream, error) {
 	n, err := l.findStreamName(name)
 	if err != nil {
@@ -46,6 +46,8 @@ func (l *streamLookup) findStreamName(name event.StreamName) (stored.NameEntry, 
 		if !l.StreamNames.Has(stored.FingerprintOf(name)) {
 			return stored.NameEntry{}, event.ErrStreamNotFound
 		}
+		// The first function loads the entry from Badger, and the second one caches it. Only Apply runs them at once. A reader
+		// gets them back in a [cacheMiss] error.
 		err := l.fetch(func(txn *badger.Txn) error {
 			value, err := badgerdb.Get(txn, stored.StreamNameKey(name))
 			if err == nil {
@@ -169,19 +171,19 @@ type logRange struct {
 // logsOf returns the logs that a stream reads, in order of offset. They do not have to be from one moment: the offset
 // at which a fork leaves its source never changes, and the source exists as long as the fork.
 func (s *State) logsOf(of *stored.Stream) (logs []logRange, err error) {
-	// Go from the stream up through its sources. b says where the present log left its source. For example, if C left B at 10
-	// and B left A at 4, then C reads A up to 4, B from 4 to 10, and its own log from 10.
-	log, b, ofRun := of.LogHead, of.Fork, false
-	for b != nil {
-		logs = append(logs, logRange{b.At, ofRun, log})
-		log, ofRun = stored.LogHead{SID: b.SID, Tail: b.At}, b.OfRun
-		if b, err = s.forkOf(b); err != nil {
+	// Go from the stream up through its sources. fork says where the present log left its source. Say that C left B at 10
+	// and B left A at 4. Then C reads A up to 4, B from 4 to 10, and its own log from 10.
+	log, fork, ofRun := of.LogHead, of.Fork, false
+	for fork != nil {
+		logs = append(logs, logRange{fork.At, ofRun, log})
+		log, ofRun = stored.LogHead{SID: fork.SID, Tail: fork.At}, fork.OfRun
+		if fork, err = s.forkOf(fork); err != nil {
 			return nil, err
 		}
 		// If the source branched off after this offset, none of its own records are read.
-		for b != nil && b.At >= log.Tail {
-			log.SID, ofRun = b.SID, b.OfRun
-			if b, err = s.forkOf(b); err != nil {
+		for fork != nil && fork.At >= log.Tail {
+			log.SID, ofRun = fork.SID, fork.OfRun
+			if fork, err = s.forkOf(fork); err != nil {
 				return nil, err
 			}
 		}
@@ -213,19 +215,19 @@ func (s *State) ReadStream(find func() (*stored.Stream, error)) (stream stored.S
 		if stream, err = s.copyStream(find); err != nil {
 			return stream, parts, err
 		}
-		logs, chainErr := s.logsOf(&stream)
+		logs, logsErr := s.logsOf(&stream)
 		// logsOf ran without the lock. Its result, and its error, count only if the name still means the same stream.
 		unchanged := false
 		err = s.Lookup(func() error {
 			now, err := find()
-			if unchanged = err == nil && now.SID == stream.SID; unchanged && chainErr == nil {
+			if unchanged = err == nil && now.SID == stream.SID; unchanged && logsErr == nil {
 				stream = *now
 				parts = s.partsOf(logs, &stream)
 			}
 			return err
 		})
 		if err != nil || unchanged {
-			return stream, parts, errors.Join(err, chainErr)
+			return stream, parts, errors.Join(err, logsErr)
 		}
 	}
 }

@@ -49,7 +49,7 @@ type eventFields struct {
 	} `json:"outcome"`
 }
 
-// withdraws reports whether an END event withdraws its message or call.
+// withdraws reports whether an END event withdraws its message or call, which then no longer counts: see [Screen.endText].
 func (v eventFields) withdraws() bool {
 	var metadata map[string]json.RawMessage
 	return json.Unmarshal(v.Metadata, &metadata) == nil && string(metadata[event.WithdrawnKey]) == "true"
@@ -211,6 +211,7 @@ func (s *Screen) args(v eventFields) {
 		c = &screenCall{name: v.ToolCallName}
 		s.calls[v.ToolCallID] = c
 	}
+	// The prefix keeps the id of a call apart from the ids of messages in s.halves.
 	c.args += s.join("call "+v.ToolCallID, v.Delta)
 }
 
@@ -238,7 +239,7 @@ func (s *Screen) line(format string, args ...any) {
 	s.midLine, s.open = false, ""
 }
 
-// Note prints a line that is not part of the run.
+// Note prints a line that is not part of the run, between empty lines. An open message can continue after it.
 func (s *Screen) Note(text string) {
 	s.newline()
 	fmt.Fprintf(s.w, "\n%s\n\n", text)

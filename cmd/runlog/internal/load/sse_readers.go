@@ -28,6 +28,7 @@ const followDials = 64
 
 // Follow opens n connections to host:port and requests path on each of them.
 func Follow(ctx context.Context, addr, path string, n int) (*Followers, error) {
+	// secure has the credential and the TLS settings of this process (conn.go).
 	request := fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: %s\r\nAccept: text/event-stream\r\n%s\r\n", path, addr, secure.header)
 	return follow(n, func() (io.ReadCloser, error) {
 		conn, err := dial(ctx, addr)
@@ -90,8 +91,8 @@ func follow(n int, open func() (io.ReadCloser, error)) (*Followers, error) {
 	return f, nil
 }
 
-// dataLine begins the line of each event that has content. The size of an HTTP chunk is a hexadecimal number, so it
-// cannot look like this.
+// dataLine begins the line of each event that has content. [Follow] does not decode HTTP's chunked encoding, so the sizes of the
+// chunks are in the text, too. They are hexadecimal numbers, and cannot look like this.
 var dataLine = []byte("\ndata")
 
 func (f *Followers) read(conn io.Reader) {
