@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
+// A pack is an object in the bucket with the events of many ended runs, divided into blocks. Usually a read fetches single
+// blocks, and keeps them in a cache. This file fetches a whole pack instead.
+
 // prefetchedPack returns all bytes of a pack, which it downloads at the first call. The leader reads every run of a pack when it
 // rewrites the pack or writes its tables. With a prefetchedPack in the context, this takes at most one request, and leaves the block
 // cache to the clients.
@@ -28,8 +31,8 @@ func (r *reader) withWholePack(ctx context.Context, id event.PackID) context.Con
 }
 
 // block returns one block of the pack, after it has checked the block's checksum.
-func (h prefetchedPack) block(b fsm.Block) ([]byte, error) {
-	data, err := h()
+func (download prefetchedPack) block(b fsm.Block) ([]byte, error) {
+	data, err := download()
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ func (a *Appender) Append(ctx context.Context, c *Client, b event.Batch) (Append
 	return a.proxyGuard.append(ctx, c, b)
 }
 
+// append sends a batch. The guard recognises a repeated batch by its body, and calls lookUp if a proxy rejects it for good.
 func (g *proxyGuard) append(ctx context.Context, c *Client, b event.Batch) (done Appended, err error) {
 	err = g.send(c.servers, guardedWrite{
 		body: func() []byte { return batchBody(b.Events) },
@@ -80,5 +81,6 @@ func locateStoredBatch(ctx context.Context, c *Client, probe event.Batch) (Appen
 	if ended, ok := errors.AsType[*event.RunEnded](err); ok {
 		return Appended{Tail: ended.TerminalOffset + 1, Duplicate: true}, nil
 	}
-	return Appended{}, fmt.Errorf("the events are stored, but their tail is unknown: %v", err) // %v, because err is not about them
+	// The error is not wrapped. It is that of the probe, and errors.Is must not take it for a refusal of the events.
+	return Appended{}, fmt.Errorf("the events are stored, but their tail is unknown: %v", err)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// ErrNoFirstInput means that the cluster does not give the input of the run that began some work.
+// ErrNoFirstInput means that the cluster does not give the input of the first run in a chain of resumes and retries.
 var ErrNoFirstInput = errors.New("the run that began this work is deleted, this credential may not read it, or the node is too old")
 
 // FirstInput returns the RunAgentInput of the run with which a run's chain of resumes and retries began, or [ErrNoFirstInput].

@@ -169,7 +169,7 @@ const (
 	CallPending     CallStatus = "pending"     // the run has ended and waits for a result from the client
 )
 
-// ToolCall is one tool call. The offsets and times of steps that have not happened yet are absent.
+// ToolCall is one tool call. The offset and the time of its end, and those of its result, are absent until that has happened.
 type ToolCall struct {
 	ToolCallID      string          `json:"toolCallId"`
 	Name            string          `json:"name"`

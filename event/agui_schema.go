@@ -4,6 +4,9 @@ package event
 // @ag-ui/core/schemas, and the compatibility step that @ag-ui/client runs before them). If a field is missing or has
 // the wrong form, the client stops reading the run. It ignores fields, messages and parts that it does not know.
 // conformance/agui compares these tables with the client, field by field.
+//
+// agui_validation.go checks events with these tables. It reports a flaw for what the client would reject, and copies the
+// fields that the state machine needs into the event's [Header].
 
 // form is the form that a field's value must have.
 type form uint8
@@ -39,8 +42,8 @@ type attribute struct {
 type need uint8
 
 const (
-	optional  need = iota // a null is removed, because the client would fail at it
-	nullStays             // optional; the client itself treats the null as absent
+	optional  need = iota // can be absent. The validator removes a null, because the client would fail at it
+	nullStays             // can be absent. A null is kept, because the client treats it as absent
 	required              // absent and null are flaws
 	present               // must be there, but can be null
 )
@@ -56,7 +59,7 @@ const (
 	headerRunID
 	headerThreadID
 	headerParentRunID
-	headerNamed
+	headerNamed // toolCallName. The header only keeps whether there is one
 	headerInput
 	headerOutcome
 	headerFieldCount
@@ -74,7 +77,11 @@ type union struct {
 // singleKind returns a union with only one kind of object.
 func singleKind(list ...attribute) *union { return &union{kinds: map[string][]attribute{"": list}} }
 
-// Attributes that several events or messages share.
+// Attributes that several events or messages share. Three of them are called subagentRunId:
+//
+//   - aLane is the subagent that has sent an event.
+//   - aSubagent is the subagent that a SUBAGENT_* event is about.
+//   - aOwner is the subagent to which a message or an interrupt belongs.
 var (
 	textRoles = []string{"developer", "system", "assistant", "user"}
 
@@ -213,16 +220,17 @@ var subagentOutcome = &union{tag: "type", kinds: map[string][]attribute{
 	"suspended": {{name: "interruptIds", form: formStrings}},
 }}
 
-// tokenUsage describes the entries of usage. null says how to treat null in the fields that can be null only in
-// RUN_FINISHED.
-func tokenUsage(null need) *union {
+// tokenUsage describes the entries of usage. The client accepts null for some of their fields in RUN_FINISHED, but not in
+// RUN_ERROR. onNull is the need of these fields.
+func tokenUsage(onNull need) *union {
 	return singleKind(
-		attribute{name: "provider", form: formString, need: null}, attribute{name: "model", form: formString},
+		attribute{name: "provider", form: formString, need: onNull}, attribute{name: "model", form: formString},
 		attribute{name: "inputTokens", form: formCount}, attribute{name: "outputTokens", form: formCount},
-		attribute{name: "totalTokens", form: formCount}, attribute{name: "reasoningTokens", form: formCount, need: null},
-		attribute{name: "cachedInputTokens", form: formCount, need: null}, attribute{name: "cacheWriteInputTokens", form: formCount, need: null})
+		attribute{name: "totalTokens", form: formCount}, attribute{name: "reasoningTokens", form: formCount, need: onNull},
+		attribute{name: "cachedInputTokens", form: formCount, need: onNull}, attribute{name: "cacheWriteInputTokens", form: formCount, need: onNull})
 }
 
+// Attributes of the operations of a patch.
 var (
 	pPath  = attribute{name: "path", form: formPointer, need: required}
 	pFrom  = attribute{name: "from", form: formPointer, need: required}
@@ -253,10 +261,10 @@ var toolCall = singleKind(aID, attribute{name: "type", form: formEnum, need: req
 		attribute{name: "name", form: formString, need: required}, attribute{name: "arguments", form: formString, need: required})},
 	aEncrypted, aMetadata)
 
-// contentPart describes the parts of content. null says how to treat a media part's metadata that is null.
-func contentPart(null need) *union {
+// contentPart describes the parts of content. onNull says how to treat a media part's metadata that is null.
+func contentPart(onNull need) *union {
 	media := []attribute{
-		{name: "source", form: formObject, need: required, of: partSource}, {name: "id", form: formString}, {name: "metadata", need: null},
+		{name: "source", form: formObject, need: required, of: partSource}, {name: "id", form: formString}, {name: "metadata", need: onNull},
 	}
 	return &union{tag: "type", kinds: map[string][]attribute{
 		"text":  {{name: "text", form: formString, need: required}, {name: "id", form: formString}, {name: "metadata"}},
@@ -265,7 +273,7 @@ func contentPart(null need) *union {
 }
 
 // messagePart is a content part of a complete message. There the client also accepts the "binary" parts of old
-// versions.
+// versions. They need no entry, because a part of an unknown kind is no flaw.
 var messagePart = contentPart(nullStays)
 
 var partSource = &union{tag: "type", kinds: map[string][]attribute{

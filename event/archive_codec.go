@@ -6,7 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the binary encoding of the commands in archive_command.go.
+// This file has the binary encoding of the commands in archive_command.go. The comments list the fields in their order. A field
+// without a type is a string after its length. "flag [x]" is a byte 0 or 1, and x follows only after a 1.
 
 // encode writes: enabled flag [flag]; keep-local in ms flag [varint], −1: for ever; take over flag. A field without a value
 // stays as it is.
@@ -44,7 +45,7 @@ func (w *wireDecoder) packID() PackID {
 }
 
 // encode writes: pack id; size uvarint; SHA-256, 32 bytes; latest end of its runs varint; count uvarint; per run: sid, 16
-// bytes, then as a pointer from the chain on.
+// bytes; chain u64; offset in the pack uvarint; count uvarint, and per block: records uvarint, size uvarint, hash u64; summary.
 func (c *ArchiveRuns) encode(dst []byte) []byte {
 	e := encoding.Writer{B: appendPackID(dst, c.Pack)}
 	e.Uvarint(c.Size)
@@ -71,6 +72,7 @@ func decodeArchiveRuns(w *wireDecoder) Command {
 	c := &ArchiveRuns{Pack: w.packID(), Size: w.Uvarint()}
 	copy(c.SHA256[:], w.Take(32))
 	c.LastEnd = Time(w.Varint())
+	// The argument of Count is the smallest encoded size of one element. With it, Count rejects a count that the input cannot hold.
 	c.Runs = make([]PackedRun, w.Count(27))
 	for i := range c.Runs {
 		r := &c.Runs[i]
@@ -95,7 +97,7 @@ func (c *ForgetPacks) encode(dst []byte) []byte {
 }
 
 func decodeForgetPacks(w *wireDecoder) Command {
-	c := &ForgetPacks{Packs: make([]PackID, w.Count(3))}
+	c := &ForgetPacks{Packs: make([]PackID, w.Count(3))} // a pack id has at least 3 bytes
 	for i := range c.Packs {
 		c.Packs[i] = w.packID()
 	}

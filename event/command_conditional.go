@@ -122,6 +122,7 @@ func decodeConditional(w *wireDecoder) Command {
 func init() {
 	row := &kinds[KindConditional]
 	row.decode = decodeConditional
+	// A node with a full disk accepts the command if it would accept the inner one: see [Grows].
 	row.finishes = func(c Command) bool { return !Grows(AppendCommand(nil, c.(*Conditional).Command)) }
 	row.repeatable = func(c Command) bool { // with a producer, the condition does not apply to the retry
 		inner := c.(*Conditional).Command
@@ -133,11 +134,13 @@ func init() {
 			return 0
 		}
 		inner := AppendCommand(nil, c.Command)
+		// [Cost] has already counted twice the size of the outer command, which contains the inner one.
 		return Cost(inner) - 2*len(inner)
 	}
 	excluding := &kinds[KindExcluding]
 	excluding.decode, excluding.finishes, excluding.cost = decodeExcluding, row.finishes, row.cost
-	// If a retry is rejected, the log reports an unknown outcome.
+	// The first attempt can create the object, so that If-None-Match then refuses the retry. This is safe: the log reports such a
+	// refusal as an unknown outcome.
 	excluding.repeatable = func(c Command) bool { return Repeatable(c.(*Conditional).Command) }
 }
 

@@ -6,13 +6,15 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the binary encoding of the commands in lease_command.go.
+// This file has the binary encoding of the commands in lease_command.go. The comments list the fields in their order. A field
+// without a type is a string after its length, except an idempotency key, which has 16 bytes. "flag [x]" is a byte 0 or 1, and
+// x follows only after a 1. "most bytes" is MaxBytes, the limit for the events with which the cluster closes a run.
 
 // encode writes one of these kinds:
 //
 //   - AcquireLease: run; holder; leaseMs varint; if epoch flag [uvarint]; steal flag; idempotency key
 //   - AcquireNamedLease: as AcquireLease; agent
-//   - AcquireAnyLease: as AcquireNamedLease. The holder knows retries
+//   - AcquireAnyLease: as AcquireNamedLease. The kind itself says that KnowsRetries is set
 func (c AcquireLease) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = encoding.AppendBytes(dst, c.Holder)

@@ -41,7 +41,8 @@ const (
 )
 
 // RunQuery selects runs for a list, page by page. The zero value lists all runs, the newest first, in pages of
-// DefaultRunLimit.
+// DefaultRunLimit. A run must match each filter that is set. For example, Wait selects the runs that wait for this reason, and
+// Caller the children that this run has called.
 type RunQuery struct {
 	Status          Status
 	Lease           LeaseState // LeaseStateNone: never leased, or the lease is gone

@@ -42,7 +42,8 @@ func NewServer(h http.Handler, logger *slog.Logger, origins ...Origin) *http.Ser
 	}
 }
 
-// connContext prepares a new connection, and returns the context for its requests.
+// connContext prepares a new connection, and returns the context for its requests. withSocket lets a request find its socket.
+// flow.ConnContext limits what the kernel buffers for a slow reader. request.WithClient ends the context when the client leaves.
 func connContext(ctx context.Context, c net.Conn) context.Context {
 	return request.WithClient(flow.ConnContext(withSocket(ctx, c), c), c)
 }

@@ -30,13 +30,13 @@ type delivery struct {
 // stream sends a client the events of its sessions, from the position in the request.
 func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 	id := r.PathValue("connection")
-	read, err := parseCursors(r.Header.Get("Last-Event-ID"))
+	positions, err := parseCursors(r.Header.Get("Last-Event-ID"))
 	if err != nil {
 		h.log.Warn("a client's Last-Event-ID cannot be read; its stream starts again", "connection", id, "error", err)
-		read = cursors{}
+		positions = cursors{}
 	}
-	maps.DeleteFunc(read, func(session event.ThreadID, _ event.ThreadCursor) bool { return !h.sessions.ours(session) })
-	h.connections.openStream(id, read)
+	maps.DeleteFunc(positions, func(session event.ThreadID, _ event.ThreadCursor) bool { return !h.sessions.ours(session) })
+	h.connections.openStream(id, positions)
 	defer h.connections.closeStream(id)
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
@@ -45,7 +45,7 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 
 	front.StreamHeader(w.Header())
 	w.WriteHeader(http.StatusOK)
-	out := &eventWriter{w: w, flush: http.NewResponseController(w).Flush, at: read}
+	out := &eventWriter{w: w, flush: http.NewResponseController(w).Flush, at: positions}
 	deliveries := make(chan delivery, 64)
 	var following sync.WaitGroup
 	defer following.Wait()
@@ -57,10 +57,11 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 	for out.err == nil {
 		joined, changed := h.connections.sessions(id)
 		for session, from := range joined {
-			// A session needs a new follower if the client has just joined it, or has loaded it again, which queues a replay. In the
-			// second case, the new follower replaces the old one, and continues at the position that the client has reached.
-			old, r := followers[session], h.connections.takeReplay(id, session)
-			if old != nil && r == nil {
+			// A session needs a new follower if the client has just joined it, or has loaded it again. A load queues a replay: the
+			// part of the session that the client must get again. Then the new follower replaces the old one, and continues at the
+			// position that the client has reached.
+			old, queuedReplay := followers[session], h.connections.takeReplay(id, session)
+			if old != nil && queuedReplay == nil {
 				continue
 			}
 			if old != nil {
@@ -70,7 +71,7 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 			f := &follower{h: h.Host, connection: id, session: session, deliveries: deliveries}
 			f.ctx, f.stop = context.WithCancel(ctx)
 			followers[session], out.at[session] = f, from
-			following.Go(func() { f.follow(from, r) })
+			following.Go(func() { f.follow(from, queuedReplay) })
 		}
 		out.cursor()
 		for waiting := true; waiting && out.err == nil; {

@@ -11,7 +11,8 @@ import (
 
 // runWatcher finds the open runs of this agent that have no host: those that this host left when it died, those whose host was
 // lost, and those that clients created without a host. It follows the change feed, and lists the runs periodically. It passes the
-// other news of the feed, such as cancels, on to the sessions.
+// other news of the feed, such as cancels, on to the sessions. A session is a conversation with the agent, stored as one thread.
+// A turn is the agent's work on one prompt.
 type runWatcher struct{ *Host }
 
 const (
@@ -88,14 +89,16 @@ func (w runWatcher) onCancelRequested(run event.RunID, localTurn *turn) {
 }
 
 func (w runWatcher) onHostNeeded(c event.Change) {
-	if c.Epoch == 0 { // the run has waited, and is ready for its first host
+	if c.Epoch == 0 { // no host has had the run yet: it has waited, and is now ready for its first one
 		w.accept(c.RunID, c.ThreadID)
 	} else {
 		w.spawn(func() { w.takeOver(c.RunID) })
 	}
 }
 
+// onBegun handles a run that was created, or that a host has acquired.
 func (w runWatcher) onBegun(c event.Change, localTurn *turn) {
+	// Hosts also create runs of their own without a lease, such as a session's first run. Only such runs have a hostRunKind.
 	isFromOtherClient := c.Holder == "" && hostRunKind(c.ThreadID, c.RunID) == ""
 	if isFromOtherClient {
 		w.accept(c.RunID, c.ThreadID)
@@ -108,7 +111,8 @@ func (w runWatcher) onBegun(c event.Change, localTurn *turn) {
 
 // onEnded handles the end of a run. s is nil if this process has not used the session.
 func (w runWatcher) onEnded(c event.Change, s *session) {
-	// A cancelled turn can leave a pending interrupt. The runs of the kind "stopped" come from closing one, and need nothing more.
+	// A cancelled turn can leave a pending interrupt, which afterStop closes. That writes another cancelled run, of the kind
+	// "stopped" (run_kinds.go). Its end must not start the cleanup again.
 	if c.Status == event.StatusCancelled && hostRunKind(c.ThreadID, c.RunID) != "stopped" {
 		w.spawn(func() { w.afterStop(w.ctx, w.sessions.get(c.ThreadID)) })
 	}
@@ -122,8 +126,8 @@ func (w runWatcher) onEnded(c event.Change, s *session) {
 // each lost host only once, and the attempt that follows can fail. It does not report a free concurrency slot of an
 // agent, and does not report all runs after a pause.
 func (w runWatcher) listPeriodically() {
-	// The window is how long a run waits for a host. If this host gives its own runs none, the default window of released runs
-	// decides, because those and the runs of other hosts still wait.
+	// The takeover window is how long a run waits for a host before the cluster ends it. With TakeoverMs 0, this host gives its
+	// own runs no window. But released runs and the runs of other hosts still wait, so the default window of a release is used.
 	window := time.Duration(cmp.Or(w.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
 	every := min(max(window/attemptsInWindow, time.Second), maxAttemptPause)
 	for sleep.For(w.ctx, every) == nil {
@@ -174,12 +178,12 @@ func (w runWatcher) accept(run event.RunID, thread event.ThreadID) {
 		return
 	}
 	w.spawn(func() {
-		r, err := w.records.load(w.ctx, w.sessions.get(thread))
+		sessionRecord, err := w.records.load(w.ctx, w.sessions.get(thread))
 		if err != nil {
 			w.log.Warn("a run that belongs to no session is not served", "run", run, "error", err)
 			return
 		}
-		if r.Host != w.cfg.Name {
+		if sessionRecord.Host != w.cfg.Name {
 			select {
 			case <-time.After(time.Duration(w.cfg.LeaseMs) * time.Millisecond):
 			case <-w.ctx.Done():

@@ -16,6 +16,9 @@ import (
 // turn is one piece of the agent's work: from a session/prompt to its response, or what the agent does without a prompt.
 // It writes to one run, and to one more run for each interrupt that is resumed during the turn. This file has its life from
 // the prompt to the last event.
+//
+// When the agent requests a permission, the turn ends its run with an interrupt. The client's decision begins the next run. A
+// scribe ([translation.Scribe]) translates the agent's updates into the events of one run.
 type turn struct {
 	host      *Host
 	session   *session
@@ -23,9 +26,11 @@ type turn struct {
 	nativeID  string          // the agent's own id for the session
 	ctx       context.Context // ends with the turn
 	cancelCtx context.CancelFunc
-	// stuck is closed if the agent has ignored a stop, and other turns still need its process.
+	// stuck is closed if the agent has ignored a stop, and its process cannot be killed because other turns still need it. The
+	// session's next prompts then fail instead of waiting for ever.
 	stuck chan struct{}
-	// releaseAgent says that this turn no longer needs the agent's process.
+	// releaseAgent says that this turn no longer needs the agent's process, because it has ended or is stuck. It takes the turn
+	// out of Host.unstuckTurns. A stuck turn kills the process only if that count is 0.
 	releaseAgent func()
 
 	mu              channelMutex
@@ -75,7 +80,7 @@ func (h *Host) newTurn(agent *process, run *heldRun) *turn {
 	defer t.mu.Unlock()
 	t.session.setTurn(t)
 	t.attachRun(run)
-	t.raiseInterrupt()
+	t.raiseInterrupt() // only if a permission request is waiting already
 	return t
 }
 
@@ -93,7 +98,7 @@ func (t *turn) attachRun(run *heldRun) {
 		}
 	})
 	if t.stopped {
-		run.write(markStop)
+		run.write(markStop) // this writes no event. It tells the run's scribe that the turn was stopped
 	}
 	t.session.attach(run)
 }
@@ -104,6 +109,7 @@ func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error
 		return nil // the run was released
 	}
 	if run == nil {
+		// Usually an interrupt is pending. Cancelling it creates one more run, which can take the end of the turn.
 		run = t.withdrawInterrupt(err)
 	}
 	if run == nil {

@@ -5,14 +5,21 @@ import (
 	"github.com/runlog/runlog/event/places"
 )
 
-// agents applies the settings of agents. It counts the concurrency slots that each agent uses, and pauses the takeover
-// windows of runs that a setting keeps from getting a host.
+// This file applies the settings of agents, such as a pause or a concurrency, to the runs that wait for a host.
+//
+//   - A slot is one unit of an agent's concurrency. A run needs one to get a host.
+//   - The takeover window is how long a run can wait for a host before the cluster ends it. A [windowPause] stops that time,
+//     so that a run is not ended only because a setting holds it back.
+//   - An [offer] is a run that a claim, a host's request for work, can get.
+//   - An agent is dirty if a claim may now get one of its runs that it could not get before.
+
+// agents has the settings of agents, the slots that each agent uses, and the window pauses that follow from both.
 type agents struct {
 	settings *event.Agents
 	slots    places.Count
 
 	pauseOfAll       windowPause
-	pauseOfUnoffered windowPause                      // for the runs that no claim gets. They count as runs without a name
+	pauseOfUnoffered windowPause                      // for runs without an offer. It follows the settings of the agent ""
 	agentPauses      map[event.AgentName]*windowPause // the agent is paused, keeps runs waiting, or has no free slot
 }
 
@@ -25,11 +32,12 @@ func (l *Lessor) Agents() *event.Agents { return l.readyRuns.settings }
 // configure applies new settings.
 func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
 	rr.settings, rr.slots.Level = settings, level
+	// set begins a pause if its second argument is true. Otherwise it ends the pause, here without a delay (0).
 	rr.windowPauses.set(&rr.pauseOfAll, settings.Paused, 0)
 	rr.windowPauses.set(&rr.pauseOfUnoffered, settings.Of("").Paused, 0)
 	for agent := range settings.Named {
 		if rr.agentPauses[agent] == nil {
-			rr.agentPauses[agent] = &windowPause{until: never}
+			rr.agentPauses[agent] = &windowPause{until: never} // it has not begun
 		}
 	}
 	for agent := range rr.agentPauses {
@@ -40,8 +48,8 @@ func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
 
 // reviewAgent begins or ends the window pause of an agent, after its settings or its free slots have changed.
 func (rr *readyRuns) reviewAgent(agent event.AgentName) {
-	if e := rr.agentPauses[agent]; e != nil {
-		rr.windowPauses.set(e, rr.keepsWaiting(agent) || rr.gate().Free(agent) <= 0, 0)
+	if pause := rr.agentPauses[agent]; pause != nil {
+		rr.windowPauses.set(pause, rr.keepsWaiting(agent) || rr.gate().Free(agent) <= 0, 0)
 	}
 }
 
@@ -63,7 +71,8 @@ func (a *agents) pauseOf(it *leaseItem) *windowPause {
 	return &a.pauseOfAll
 }
 
-// count changes how a run counts in the slots of its agent. It changes no tree: see [readyRuns.recount].
+// count changes how a run counts in the slots of its agent. It does not change the order in which tenants get hosts: see
+// [readyRuns.recount].
 func (rr *readyRuns) count(o *offer, state places.State) {
 	rr.slots.Move(o.run(), o.counted, state)
 	o.counted = state
@@ -79,11 +88,14 @@ func (rr *readyRuns) recount(o *offer, state places.State) {
 	}
 }
 
-// breakDeadlock marks agents as dirty that have no free slot, but may exceed their concurrency to end a deadlock. Such agents
-// only wait for each other, or for a slot in a limit that one of their ready runs holds. A change of one agent can bring
-// another one into this state.
+// breakDeadlock marks the agents as dirty that have no free slot, but may exceed their concurrency to end a deadlock. A change
+// of one agent can bring another one into a deadlock, so all agents are checked. There are two kinds:
 //
-// The cluster knows only of calls. It cannot help a run that waits for another run in a different way.
+//   - A ready run holds a slot of a concurrency limit (a cap for runs with the same key), and needs a slot of its agent. All
+//     runs that use the agent's slots wait, perhaps for that limit.
+//   - Agents call each other. The slots of A are used by runs that wait for children of B, and the other way round.
+//
+// The cluster sees a wait only if a run has called a child. It cannot help a run that waits for another run in a different way.
 func (rr *readyRuns) breakDeadlock() {
 	gate := rr.gate()
 	for agent, all := range rr.byAgent {

@@ -9,7 +9,8 @@ import (
 // This file converts between JSON strings and Go strings.
 //
 // Ids are compared by their decoded text, so "\u0061" and "a" are the same id. The encoding is WTF-8: UTF-8 in which
-// half of a surrogate pair is written like any other code point.
+// half of a surrogate pair is written like any other code point. The decoded text of an id is called its key. The body of a
+// JSON string is the text between its quotes, with its escapes.
 
 // absentID is the key of an absent id. No JSON string has this text, because 0xff is not valid in UTF-8.
 const absentID = "\xff"
@@ -45,7 +46,7 @@ func goString(raw []byte) string {
 	return strings.ToValidUTF8(string(scan.Text(raw[1:len(raw)-1])), "\uFFFD")
 }
 
-// decoded is goString for a value that can be absent.
+// decoded is goString for JSON in a Go string. It returns "" for an absent value.
 func decoded(raw string) string { return goString([]byte(raw)) }
 
 const hexDigits = "0123456789abcdef"

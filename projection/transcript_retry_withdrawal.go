@@ -9,7 +9,8 @@ import (
 )
 
 // A retry begins by withdrawing what the failed run has left unfinished. The metadata of its RUN_STARTED lists these messages and
-// calls under [event.RetryKey], with their original ids. Models use ids again, so a fold must find the unique id of each.
+// calls under [event.RetryKey], with their original ids. Models use ids again, so [uniqueIDs] gives each use its own unique id:
+// the second call "c1" of a run becomes "c1--2". A fold must find that unique id before it can remove the call or the message.
 
 // leftover returns the ids in one list of a RUN_STARTED's [event.Leftover].
 func (f *eventFields) leftover(list string) iter.Seq[string] {

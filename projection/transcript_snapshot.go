@@ -6,7 +6,10 @@ import (
 )
 
 // Two events carry a whole list of messages. A MESSAGES_SNAPSHOT replaces the conversation, and the input of a RUN_STARTED adds to
-// it. Either list can repeat an envelope, which is the shortened transcript that a new run gets. Its messages are never new.
+// it.
+//
+// The input of a new run can have a shortened copy of the transcript so far, which is called an envelope. A host can send those
+// messages back in either list. They are marked, and stand for messages that the log has already, so they are never added.
 
 // messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. Some messages stay although the snapshot lacks them:
 // see [omissions.keeps].
@@ -16,7 +19,8 @@ func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 		return
 	}
 	var msgs []*message
-	// level15 selects the older rule for the order, on which the steps of older runs depend.
+	// Now the snapshot decides the order. Up to level 15, existing messages kept their order, and new ones followed. The steps of
+	// older runs depend on that rule, so level15 selects it: see [KindLevel15Transcript].
 	if omitted := omissionsOf(snapshot, f.get(fMetadata)); t.ids.level15 {
 		msgs = t.conv.inClientOrder(snapshot, omitted)
 	} else {
@@ -38,8 +42,8 @@ func (m *message) inheritUntrusted(replaced *message) {
 	}
 }
 
-// omissions decides what it means that a message is missing in a snapshot. A snapshot owns a type of activity if it lists all
-// activities of that type, so that a missing one is removed.
+// omissions decides whether a message that a snapshot lacks is removed. Messages with the role "activity" have types. A snapshot
+// owns a type if it claims to list all activities of that type, so that a missing one is removed.
 type omissions struct {
 	activity, reasoning bool            // the snapshot contains such messages
 	declared, ownsAll   bool            // its metadata says which activity types it owns; it owns all of them
@@ -106,7 +110,7 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 
 // runStarted takes the messages of the run's input.
 func (t *transcriptFold) runStarted(f *eventFields) {
-	clear(t.streaming)
+	clear(t.streaming) // the calls of an earlier run get no more arguments
 	if scan.IsObject(f.get(fInput)) {
 		t.appendInput(scan.Member(f.get(fInput), "messages"))
 	}

@@ -44,15 +44,15 @@ type Node struct {
 	applied   *applied.Log  // the guard, as the continuous backup reads it
 	network   Network
 	early     *transport.Early    // the transport's layer that sends entries while the leader still writes them
-	matching  *transport.Matching // the layer that sees incoming messages. nil: a test's transport is used without both layers
+	matching  *transport.Matching // the layer that sees incoming messages. It and early are nil with a test's plain transport
 	raft      *raft.Raft
 	exports   atomic.Int32 // how many snapshots are being exported for other nodes
 
 	configIndex configIndex
 
-	// The connections to other nodes. There are two to each node, for two reasons. If a request is abandoned, its
-	// connection is closed, and that must not make the outcome of a proposal unknown. And a large group must not delay
-	// a read index.
+	// The connections to other nodes. There are two to each node, one for proposals and one for all other requests. If a
+	// request is abandoned, its connection is closed, and that must not make the outcome of a proposal unknown. And a large
+	// group of proposals must not delay a request for the read index.
 	proposals, requests *peer.Client
 	peerIdentity        *peerIdentity
 	bootstrapGuard      *bootstrapGuard
@@ -62,24 +62,24 @@ type Node struct {
 
 	// The parts that work with Raft. Calls of other nodes and errors of the store can come before Open has made these
 	// parts. So the code that handles them must check [Node.started] first.
-	leadership     *leadership
-	leaderTransfer *leaderTransfer
-	assigner       *assigner
-	failover       *failover.Watch
-	contact        *failover.Contact
-	succession     *failover.Succession
-	staleness      *staleness
-	quorumCheck    *quorumCheck
-	reads          *readIndexer
-	committer      *committer
-	lessor         *lessor
-	lessorClient   *lessorClient
-	membership     *membership
-	splitBrain     *splitBrain
-	space          *spaceMonitor
-	hashCheck      *hashCheck
-	memberProbe    *memberProbe
-	eraser         *eraser
+	leadership     *leadership          // follows who is the leader, and begins and ends this node's terms
+	leaderTransfer *leaderTransfer      // gives the leadership to another voter
+	assigner       *assigner            // serves the requests of hosts for ready runs, on the leader
+	failover       *failover.Watch      // starts an election at once when the leader's process has ended
+	contact        *failover.Contact    // checks whether this follower reaches its leader
+	succession     *failover.Succession // replaces a leader from which a majority is cut off
+	staleness      *staleness           // finds out whether this node is too far behind for live readers
+	quorumCheck    *quorumCheck         // confirms that this node is still the leader
+	reads          *readIndexer         // waits until the state has reached the leader's commit index
+	committer      *committer           // brings commands to the log, in groups
+	lessor         *lessor              // expires leases, on the leader
+	lessorClient   *lessorClient        // asks the leader's lessor
+	membership     *membership          // changes the members, on the leader
+	splitBrain     *splitBrain          // stops the writes of a lone node that was meant to be in another cluster
+	space          *spaceMonitor        // checks the free space on the disks
+	hashCheck      *hashCheck           // compares the hash of the state with those of the other members
+	memberProbe    *memberProbe         // exports, as a metric, which members do not respond
+	eraser         *eraser              // removes deleted content from the node's files
 
 	failure *failure
 	opened  chan struct{} // closed when Open has finished. Other nodes can call before
@@ -151,7 +151,8 @@ func Open(cfg Config) (n *Node, err error) {
 	if n.server, err = peer.ServeEach(n.network.Peers(), (&service{n}).on); err != nil {
 		return n, err
 	}
-	// These two must listen before Raft starts, because Raft applies entries at once.
+	// changes collects the changes of leases for the lessor. ends counts and logs the runs that the cluster itself has ended.
+	// Both must listen before Raft starts, because Raft applies entries at once.
 	changes, ends := newLeaseChanges(), &endReport{metrics: n.metrics, logger: n.logger}
 	n.state.OnLease(func(_ uint64, views []leaseView) { changes.applied(views) })
 	n.state.AfterLease(ends.applied)
@@ -208,7 +209,8 @@ func (n *Node) startRaft() error {
 	if err := n.bootstrap(rc); err != nil {
 		return err
 	}
-	// Raft does not give a snapshot to the machine if the state already includes it.
+	// Raft does not give a snapshot to the machine if the state already includes it. So the index of the last change of the
+	// members is read from the newest snapshot here.
 	if err := n.configIndex.restored(n.snapshots); err != nil {
 		return err
 	}
@@ -229,7 +231,8 @@ func (n *Node) startRaft() error {
 		//
 		//   - Early sends entries while the leader still writes them.
 		//   - Filling makes the messages longer for a follower that is behind.
-		//   - snapshotSender exports the state only for a member that responds. So the snapshot store must not: it is Lazy.
+		//   - snapshotSender exports the state for a snapshot, but only if the receiver responds. The snapshot store would
+		//     export it for any receiver, so it is wrapped in Lazy, which leaves the export to the sender.
 		//   - Matching lets a follower accept entries that follow a removed part of its log.
 		//   - Heartbeats responds to heartbeats while Raft's main loop is busy.
 		n.early = transport.NewEarly(full, n.commitIndex)

@@ -46,6 +46,7 @@ func (c *Config) suspend(ctx context.Context) error {
 		return fmt.Sprintf("its disk has %d MiB free and counts as full below %d MiB", r.Free>>20, r.Full>>20)
 	}
 	log.Error("suspended until there is space on the disk: delete other files, or make the disk larger", "data", c.Dir, "why", why())
+	// The node's files are closed, but no other process may take its data directory meanwhile.
 	lock, err := dirlock.Take(c.Dir, "a node")
 	if err != nil {
 		return err

@@ -43,6 +43,7 @@ func (t stepCall) sleep(ctx context.Context, until event.Time) error {
 		if err := t.beginWait(begin, w.until); err != nil {
 			return record{}, err
 		}
+		// park blocks until the time has come. settle then tells the goroutine that ends the waits that the outcome is stored.
 		defer w.settle()
 		if err := t.park(ctx, w); err != nil {
 			return record{}, err
@@ -62,8 +63,8 @@ func performWait[T any](ctx context.Context, t stepCall, do body) (T, error) {
 		}
 		return t.giveUp(ctx)
 	})
-	// The function that has begun this wait has returned, so each further wait of this goroutine also fails at once. The
-	// brake ends a loop that ignores these errors.
+	// errAbandoned means that this goroutine has outlived the agent or the step that has started it. Each of its further waits
+	// also fails at once, so a loop that ignores these errors would spin. The brake ends such a loop.
 	if err == errAbandoned {
 		t.outer.brake.apply()
 	}
@@ -87,6 +88,7 @@ func (t stepCall) giveUp(ctx context.Context) (record, error) {
 func (t stepCall) waitsUntil(own event.Time) event.Time {
 	// cutOff is true if an earlier host has begun the wait, and has not ended it.
 	if t.history.cutOff() {
+		// The clocks of hosts differ. With the stamp of the earlier host's clock, stored converts its time to this host's clock.
 		return t.outer.execution.clock.stored(t.history.until, t.history.stamp)
 	}
 	return own

@@ -8,6 +8,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Words of this file:
+//
+//   - A scope is the function that calls a step: the agent, or the function of an outer step.
+//   - A record is an event that stores what has happened to a step, such as its begin or its outcome (a result or a failure).
+//   - A wait is a step that only waits. It is parked while it blocks.
+//   - A step is cut off if it has begun and never ended, for example because its host has died.
+
 // stepCall is one call of a step by the agent. It returns the stored outcome if there is one, and otherwise runs the step.
 type stepCall struct {
 	outer     *scope
@@ -17,7 +24,7 @@ type stepCall struct {
 	waits     bool          // it is a sleep, an inbox or a call
 	timeout   time.Duration // of each attempt, or of a child. 0: none
 
-	resumed        func()         // says that a wait that continues one of an earlier host is parked; see [openSteps.resume]
+	resumed        func()         // is called when a wait that an earlier host has begun is parked; see [openSteps.resume]
 	cancelledAfter func() *string // for the record of a failure; see [scope.watchCancel]. It is nil before the first attempt
 
 	// The following are set by inherit. An "earlier run" has resumed the same interrupt as this run, and has then failed.
@@ -52,6 +59,7 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	if err := x.openSteps.enter(t.outer, t.name()); err != nil {
 		return record{}, err
 	}
+	// From its first step on, the agent's own function no longer counts as running user code: see running_functions.go.
 	x.uncountAgent()
 	begin := t.startRecord()
 	t.inherit()
@@ -72,7 +80,8 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	defer x.openSteps.exit(t.outer, t.name())
 	switch {
 	case t.history.outcome != nil:
-		// The step has finished before. Restore the interrupts that its function has raised, and return its outcome.
+		// The step has finished before, so its function does not run. Restore its notes, which are what the function has added to
+		// RUN_FINISHED, such as interrupts. Then return its outcome.
 		t.outer.addNotes(t.history.outcome.Notes...)
 		return *t.history.outcome, nil
 	case t.earlierOutcome != nil:
@@ -84,8 +93,10 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 
 // startRecord returns the record that says that the step has begun.
 func (t stepCall) startRecord() record {
-	// Ms tells later hosts how long to wait for this call before they report a divergence.
+	// Late says that the scope has failed before this call. Once marks a step with NoRepeat.
 	begin := record{Begin: t.name(), Late: t.outer.failed.Load(), Once: !t.mayRepeat}
+	// In a scope that earlier hosts have begun (continued), Ms is how long the replay took to reach this call. It tells later
+	// hosts how long to wait for the call before they report a divergence.
 	if waited := time.Since(t.outer.began); t.outer.continued && waited >= time.Second {
 		begin.Ms = waited.Milliseconds()
 	}
@@ -111,9 +122,10 @@ func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes 
 	case err != nil:
 		return record{}, err
 	case x.isCheck:
-		// A check starts no new work. But the agent can cancel this step, as the loser of a race, and then go on.
+		// [Check] only replays a run, and starts no new work. But the agent can cancel this step, as the loser of a race, and go on.
 		return record{}, t.awaitCancel(ctx)
 	case x.probe != nil:
+		// This is a crash test. Its probe learns of the call and of the return, and can let the host die there.
 		return t.probed(ctx, begin, do)
 	}
 	return do(ctx, t, begin)
@@ -160,7 +172,7 @@ func (t stepCall) adopt(begin, r record) (record, error) {
 	return r, err
 }
 
-// interrupt stores that a step was cut off and must not run again.
+// interrupt stores that a step was cut off and must not run again. This is not an interrupt of AG-UI, which asks a user.
 func (t stepCall) interrupt(begin record) (record, error) {
 	x := t.outer.execution
 	r := record{Step: t.name(), Interrupted: true}

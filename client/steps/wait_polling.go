@@ -18,7 +18,8 @@ const watchFor = 10 * time.Second
 // messageKey stands for a message among the keys of calls.
 const messageKey = ""
 
-// waitPoller keeps one long poll open for all waits of an execution. Only the waiter uses it.
+// waitPoller keeps one long poll open for all waits of an execution, which is one host's work on one run. Only the [waiter]
+// uses it: the goroutine that ends these waits.
 type waitPoller struct {
 	x        *execution
 	requests sync.WaitGroup
@@ -32,6 +33,7 @@ type waitPoller struct {
 }
 
 // cover makes the long poll cover all awaited messages and children. It returns the time after which it must be called again.
+// If nothing is left to do, that is clockCheck, the interval at which the waiter checks the clock anyway.
 func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 	keys := awaited.Calls
 	if awaited.Message {
@@ -44,7 +46,7 @@ func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 		p.uncoveredSince = time.Time{}
 		return clockCheck
 	}
-	// Wait a moment before a new request, because more calls or the release often follow.
+	// Wait a moment before a new request. Often the agent soon calls more children, or the host releases the waiting run.
 	if p.uncoveredSince.IsZero() {
 		p.uncoveredSince = time.Now()
 	}
@@ -77,6 +79,7 @@ func (p *waitPoller) poll(ctx context.Context, awaited client.Awaited) {
 	arrived, err := x.handle.Await(ctx, awaited, watchFor)
 	switch {
 	case err == nil:
+		// A message counts as having come now.
 		x.openSteps.recordArrivals(arrived, x.clock.after(0))
 	case ctx.Err() != nil:
 	case isTransient(err):

@@ -35,6 +35,7 @@ func (c *toolsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, h)
 	}
+	// The run's current metadata says whether it was imported. So this read takes --linearizable from the flags, but not --at.
 	run, err := cl.Run(ctx, c.RunID, client.View{Read: c.view.view().Read})
 	if err != nil {
 		return err
@@ -64,7 +65,7 @@ func printTools(w io.Writer, calls []client.ToolCall, imported bool) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(cells ...string) {
 		if !imported {
-			cells = slices.Delete(cells, 4, 5)
+			cells = slices.Delete(cells, 4, 5) // the column TOOK
 		}
 		fmt.Fprintln(tw, strings.Join(cells, "\t"))
 	}

@@ -13,6 +13,7 @@ import (
 
 // digester computes a hash of the replicated state, which is the same on all nodes at the same log index. So it leaves out what differs
 // between nodes: how records are divided into segments, the keys that deleted runs have left, and local copies of archived runs.
+// A segment is one value in Badger with consecutive records of a log.
 type digester struct {
 	txn    *badger.Txn
 	packer *packer
@@ -21,11 +22,12 @@ type digester struct {
 }
 
 // Digest hashes all replicated keys and values in key order. It hashes each record separately, so the result does not
-// depend on the limits of the segments. Of archived runs it hashes the pointers, and no records.
+// depend on the limits of the segments. Of an archived run it hashes only its pointer into the archive, and no records.
 func (st *Store) Digest() (uint64, error) {
 	d := digester{packer: st.Packer, hash: xxhash.New()}
 	err := st.ViewWhole(func(txn *badger.Txn) (err error) {
 		d.txn = txn
+		// With false, the filter omits the events of archived runs, also if this node still has them.
 		if d.filter, err = newArchiveFilter(txn, false); err != nil {
 			return err
 		}

@@ -13,11 +13,12 @@ import (
 // ended gets the result. StartErase returns false and does nothing while Badger does other maintenance.
 func (c *Chores) StartErase(ctx context.Context, ended func(error)) bool {
 	st := c.Store
+	// With a time of 0, Compacted does not wait. It only reports whether no maintenance is running.
 	if !st.Compacted(0) {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	c.reclaimer.cancel = cancel
+	c.reclaimer.cancel = cancel // for Chores.Stop
 	st.StartErase(ctx, func() error { return removeDeletedContent(ctx, st) }, func(err error) {
 		cancel()
 		ended(err)

@@ -11,6 +11,16 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
+// Words of this file:
+//
+//   - The caller is the sender of a request. It is nil on a node without access control, and may then do everything.
+//   - Its credential is a key, or a ticket: a token with an expiry that a key has signed. A root key may do everything.
+//   - A grant of the credential allows verbs, such as event.MayWrite, on an object, such as a thread or a prefix of ids. A grant
+//     can also prescribe an epoch, so that it is useless after a takeover, or fix values of new runs, such as the agent.
+//   - c.Run, c.Thread, c.Stream and c.ID check a verb for one object. c.Whole checks it for the whole cluster, and c.Some for
+//     any object at all. Each returns nil if the caller has the verb.
+//   - The messages of a ticket that may create a run, but not write it, are marked as untrusted: see untrusted_events.go.
+
 // Command checks a command before it is proposed. Every write of every route comes here, so a second path to an object
 // has the same rules. A kind of command without a rule is rejected.
 //
@@ -20,6 +30,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	if c == nil {
 		return cmd, nil
 	}
+	// The credential can have expired, or been revoked, since the request began.
 	if err := mayWrite(ctx); err != nil {
 		return cmd, err
 	}
@@ -37,6 +48,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 			cmd, err = c.createRun(cmd)
 		}
 		if err == nil {
+			// Apply does not see the request, so the command must say who has sent it.
 			cmd.Sender, err = senderOf(ctx, c, cmd.Thread)
 		}
 		return cmd, err
@@ -94,7 +106,7 @@ func checkWriteAtEpoch(ctx context.Context, c *Caller, id event.RunID, epoch *ev
 	return err
 }
 
-// checkCreateChild checks the creation of a child run. The gateway has chosen the child's ids.
+// checkCreateChild checks the creation of a child run, and gives it the values that grants fix. The gateway has chosen its ids.
 func checkCreateChild(ctx context.Context, c *Caller, cmd *event.CreateRun) error {
 	if err := checkWriteAtEpoch(ctx, c, cmd.Caller, &cmd.CallerEpoch); err != nil {
 		return err
@@ -186,7 +198,8 @@ func (c *Caller) checkCreateByAppend(ctx context.Context, id event.RunID, thread
 	}
 	denied := c.checkCreate(id, thread)
 	if denied == nil && thread != event.ThreadID(id) {
-		denied = c.Thread(event.MayWrite, thread) // appended events are not marked as untrusted
+		// Unlike POST /v1/runs, an append does not mark its events as untrusted. So it needs write to join another thread.
+		denied = c.Thread(event.MayWrite, thread)
 	}
 	if denied == nil {
 		return checkUnfixedOrExists(ctx, c, id, thread)

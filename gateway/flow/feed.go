@@ -23,36 +23,36 @@ type Feed struct {
 	Opened bool // the response has begun: after an error it can only end
 }
 
-// Serve runs a feed to its end. It returns an error only if the response has not begun. The parameter what is the feed's
-// name in the log. The parameter events chooses server-sent events instead of lines.
-func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run func(context.Context, *Feed) error) error {
+// Serve runs a feed to its end. It returns an error only if the response has not begun. useSSE chooses server-sent events
+// instead of lines.
+func (l *Live) Serve(c *gin.Context, useSSE bool, watch Watch, logName string, run func(context.Context, *Feed) error) error {
 	defer watch.Close()
 	end, err := l.Admit(c)
 	if err != nil {
 		return err
 	}
 	defer end()
-	f := &Feed{Writer: l.Writer(c), SSE: events, Watch: watch}
-	return f.Finish(run(c.Request.Context(), f), what)
+	f := &Feed{Writer: l.Writer(c), SSE: useSSE, Watch: watch}
+	return f.Finish(run(c.Request.Context(), f), logName)
 }
 
 // Finish ends the feed after its last write. If the response has not begun, it returns err, which becomes the response.
 //
 // Once the response has begun, its status cannot change. An error then aborts the connection, because after a normal end
 // the client would think that it has everything. The exception is a live stream of server-sent events: its reader
-// reconnects after any end, so it ends normally, unless the archive has failed. what and attrs are for the log.
-func (f *Feed) Finish(err error, what string, attrs ...any) error {
+// reconnects after any end, so it ends normally, unless the archive has failed. logName and attrs are for the log.
+func (f *Feed) Finish(err error, logName string, attrs ...any) error {
 	if !f.Opened || err == nil {
 		return err
 	}
-	f.Live.Ended(f.C.Request.Context(), err, what, attrs...)
+	f.Live.Ended(f.C.Request.Context(), err, logName, attrs...)
 	if f.Finite || !f.SSE || response.IsArchive(err) {
 		panic(http.ErrAbortHandler)
 	}
 	return nil
 }
 
-// beginRetryEvery is the time between two attempts to find a cursor while no leader responds.
+// beginRetryEvery is the time between two attempts to find the reader's start position while no leader responds.
 const beginRetryEvery = time.Second
 
 // Begin calls find, which checks the position at which the reader wants to start. It reports whether the reader should be
@@ -92,9 +92,9 @@ func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 	}
 }
 
-// Pump calls send until it returns [End] or an error, or until the node is about to stop. If follow is true, it waits for
-// new events. Otherwise it ends when there is nothing more to send. If the node stops before that, the reader has only
-// a part, so Pump returns an error.
+// Pump is [Feed.Follow] for a request that need not want live events. It calls send until that returns [End] or an error, or
+// until the node is about to stop. If follow is true, it waits for new events. Otherwise it ends when there is nothing more to
+// send. If the node stops before that, the reader has only a part, so Pump returns an error.
 func (f *Feed) Pump(ctx context.Context, follow bool, send func() (Next, error)) error {
 	if f.C.Request.Method == http.MethodHead {
 		return nil // a HEAD request has no body to wait for

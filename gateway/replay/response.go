@@ -18,6 +18,9 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
+// In a replay, a host sends all events of a run again, from the start. The node compares them with the log (it aligns them),
+// and appends those that are missing. This file writes the response, which can begin while the request's body still arrives.
+
 // beat is the interval of empty lines in the response while events of the replay are still waiting to be
 // written.
 const beat = time.Second
@@ -65,6 +68,7 @@ func (a *responder) progress(r *replay) error {
 	line := strconv.AppendInt([]byte(`{"through":`), int64(through), 10)
 	line = strconv.AppendInt(append(line, `,"appended":`...), int64(r.align.Appended()), 10)
 	line = response.AppendOffset(append(line, `,"tail":`...), r.align.Tail())
+	// The token names the log index of the last append. A read with this token sees that append on any node.
 	if r.index > 0 {
 		line = append(append(append(line, `,"token":"`...), replica.FormatToken(r.index)...), '"')
 	}
@@ -140,6 +144,7 @@ func (a *responder) finish(res Result, index uint64) error {
 
 // fail responds with the problem of err: as the whole response, or as the last line if the response has begun.
 func (a *responder) fail(err error) error {
+	// If the run does not exist, the error gets advice on how to create it.
 	err = createhint.HowToCreate(err, createhint.CreateRun)
 	a.end()
 	if !a.opened {

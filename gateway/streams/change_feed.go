@@ -33,6 +33,7 @@ func (s changesStream) first(ctx context.Context) (event.Offset, error) {
 	return first, err
 }
 
+// create, append and delete reject the request, because only the cluster writes this stream.
 func (s changesStream) create(context.Context, *createRequest) (event.Stream, bool, uint64, error) {
 	return event.Stream{}, false, 0, response.ErrNoMethod
 }
@@ -47,6 +48,7 @@ func (s changesStream) delete(context.Context, http.Header) (uint64, error) {
 
 func (s changesStream) head(ctx context.Context) (event.Stream, error) {
 	_, tail, err := s.log.Bounds(ctx)
+	// A generation tells a stream from a deleted one with its name. This stream is never deleted, so its generation is constant.
 	return event.Stream{Name: changesName, Generation: event.Generation(changesName), ContentType: event.JSONContentType, Tail: tail}, err
 }
 
@@ -78,6 +80,7 @@ func (s changesStream) read(ctx context.Context, from event.Offset, maxMessages,
 	return page, nil
 }
 
+// touch need not record a read, because this stream does not expire.
 func (s changesStream) touch(context.Context, *event.Stream) error { return nil }
 
 func (s changesStream) watch() flow.Watch { return s.log.Watch() }

@@ -101,10 +101,11 @@ func nameOf(c *gin.Context) (event.StreamName, error) {
 	return event.StreamName(s), checkName("path", "name", s)
 }
 
-func checkName(in, name, s string) error {
-	if err := event.CheckStreamName(s); err != nil {
+// checkName checks a stream's name. in and field tell the error where the request has the name, such as "path" and "name".
+func checkName(in, field, streamName string) error {
+	if err := event.CheckStreamName(streamName); err != nil {
 		reason, _ := strings.CutPrefix(err.Error(), "stream name ")
-		return response.Invalid(in, name, reason)
+		return response.Invalid(in, field, reason)
 	}
 	return nil
 }

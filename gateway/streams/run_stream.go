@@ -25,8 +25,8 @@ import (
 
 // RunStreams reads runs for the Durable Streams protocol. fsm.Machine implements it.
 type RunStreams interface {
-	// RunMessages is like the Records of the native API, but returns the messages as they were sent: records
-	// stay wrapped.
+	// RunMessages is like the Records of the native API, but returns the messages as they were sent. An event that came in the
+	// wrapper of TanStack AI's adapter keeps that wrapper.
 	RunMessages(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 }
 
@@ -98,7 +98,7 @@ func (s runStream) protocolError(err error) error {
 		s.out["Producer-Epoch"] = []string{fmt.Sprint(fenced.CurrentEpoch)}
 	case errors.As(err, &required):
 		s.out["Producer-Epoch"] = []string{fmt.Sprint(required.CurrentEpoch)}
-	case errors.Is(err, event.ErrLeaseHeld):
+	case errors.Is(err, event.ErrLeaseHeld): // also gets 403, but has no epoch to report
 	default:
 		return err
 	}
@@ -163,6 +163,7 @@ func runMessages(contentType string, body []byte) (m event.RunMessages, err erro
 	if len(messages) > event.MaxBatchEvents {
 		return m, &event.TooLarge{What: "events in the batch", Limit: event.MaxBatchEvents}
 	}
+	// Seqs has the numbers in the wrappers of TanStack AI's adapter, and is nil for bare events.
 	if m.Events, m.Seqs, err = event.ParseMessages(messages); err != nil {
 		return m, err
 	}
@@ -201,7 +202,7 @@ func (s runStream) create(ctx context.Context, r *createRequest) (event.Stream, 
 	if c.Messages, err = runMessages(r.contentType, r.body); err != nil {
 		return event.Stream{}, false, 0, err
 	}
-	_, _ = rand.Read(c.Key[:]) // as for plain streams
+	_, _ = rand.Read(c.Key[:]) // a new idempotency key: if the log repeats the command, it gets the first result again
 	res, err := s.propose(ctx, c)
 	if err != nil {
 		return event.Stream{}, false, res.Index, err
@@ -230,7 +231,7 @@ func (s runStream) append(ctx context.Context, r *appendRequest) (event.StreamRe
 	}
 	result := *res.Stream
 	result.Stream = s.view(res.Run)
-	// For its writer the stream is closed, even if the run waits for another writer.
+	// A writer that has asked to close the stream is told that it is closed, even if the run stays open for another writer.
 	result.Stream.Closed = result.Stream.Closed || r.close
 	return result, res.Index, nil
 }

@@ -69,27 +69,27 @@ func (d deletion) run(c *gin.Context) error {
 	// deleted says that the last round has deleted all that it found. errStillActive is the error for giving up.
 	deleted, errStillActive := false, event.ErrRunActive
 	for round := range maxRounds {
-		f, err := d.find(ctx)
+		tree, err := d.find(ctx)
 		switch {
 		case err != nil:
 			return err
 		// The last round has succeeded, and no new child has appeared: the tree has only the root, which it always has.
-		case deleted && len(f.generations) == 1:
+		case deleted && len(tree.generations) == 1:
 			return nil
 		}
-		if err := d.check(ctx, f); err != nil {
+		if err := d.check(ctx, tree); err != nil {
 			return err
 		}
-		if len(f.open) > 0 {
-			err = d.cancelRuns(ctx, f)
+		if len(tree.open) > 0 {
+			err = d.cancelRuns(ctx, tree)
 		} else {
-			err = d.deleteThreads(c, f)
+			err = d.deleteThreads(c, tree)
 		}
 		// ErrRunActive means that a new run has begun since find. The next round deals with it.
 		if err != nil && !errors.Is(err, event.ErrRunActive) {
 			return err
 		}
-		deleted, errStillActive = len(f.open) == 0 && err == nil, f.stillActive()
+		deleted, errStillActive = len(tree.open) == 0 && err == nil, tree.stillActive()
 		if round > 0 && !deleted {
 			if err := sleep.For(ctx, roundPause); err != nil {
 				return err
@@ -99,29 +99,29 @@ func (d deletion) run(c *gin.Context) error {
 	return errStillActive
 }
 
-// find returns what is left to delete.
+// find returns what is left to delete. The tree has generations of threads: the root, the threads of its children, and so on.
 func (d deletion) find(ctx context.Context) (*threadTree, error) {
 	if err := d.api.State.Freshen(ctx); err != nil {
 		return nil, err
 	}
-	f := &threadTree{runs: d.api.Runs, generations: [][]event.ThreadID{{d.root}}, open: map[event.ThreadID][]event.Run{}}
-	err := f.addOpenRuns(ctx, d.root)
+	tree := &threadTree{runs: d.api.Runs, generations: [][]event.ThreadID{{d.root}}, open: map[event.ThreadID][]event.Run{}}
+	err := tree.addOpenRuns(ctx, d.root)
 	if err == nil && d.children {
-		err = f.addDescendants(ctx, d.api.Threads, d.root)
+		err = tree.addDescendants(ctx, d.api.Threads, d.root)
 	}
-	return f, err
+	return tree, err
 }
 
 // check returns the error that a part of the work would meet, so that the request fails before it has an effect.
-func (d deletion) check(ctx context.Context, f *threadTree) error {
+func (d deletion) check(ctx context.Context, tree *threadTree) error {
 	who := access.Of(ctx)
-	for _, thread := range slices.Concat(f.generations...) {
+	for _, thread := range slices.Concat(tree.generations...) {
 		needs := []event.Verb{event.MayDelete}
-		if d.cancel && len(f.open[thread]) > 0 {
+		if d.cancel && len(tree.open[thread]) > 0 {
 			needs = append(needs, event.MayCreate) // a cancel needs create
 		}
 		// DeferOn is set for a deferred child, which cleans up after the end of its caller.
-		if d.cancel && slices.ContainsFunc(f.open[thread], func(r event.Run) bool { return r.DeferOn != 0 }) {
+		if d.cancel && slices.ContainsFunc(tree.open[thread], func(r event.Run) bool { return r.DeferOn != 0 }) {
 			needs = append(needs, event.MayWrite) // as for a single cancel: a frontend must not prevent a cleanup
 		}
 		for _, verb := range needs {
@@ -130,8 +130,8 @@ func (d deletion) check(ctx context.Context, f *threadTree) error {
 			}
 		}
 	}
-	if len(f.open) > 0 && !d.cancel {
-		return f.stillActive()
+	if len(tree.open) > 0 && !d.cancel {
+		return tree.stillActive()
 	}
 	return nil
 }
@@ -149,10 +149,10 @@ func (f *threadTree) stillActive() error {
 // cancelRuns ends the open runs, in two passes. The first pass ends the deferred children that have not started. They wait
 // for the end of their caller, so cancelling that caller would start them. The second pass ends all other runs, callers
 // before their children. Otherwise a caller would take the end of its child as a result, and continue.
-func (d deletion) cancelRuns(ctx context.Context, f *threadTree) error {
+func (d deletion) cancelRuns(ctx context.Context, tree *threadTree) error {
 	for _, unstartedDeferred := range []bool{true, false} {
-		err := eachThread(ctx, f.generations, func(ctx context.Context, thread event.ThreadID) error {
-			for _, r := range f.open[thread] {
+		err := eachThread(ctx, tree.generations, func(ctx context.Context, thread event.ThreadID) error {
+			for _, r := range tree.open[thread] {
 				// Skip the runs of the other pass. The epoch is 0 if no host has acquired the run yet.
 				if unstartedDeferred != (r.DeferOn != 0 && r.Epoch == 0) {
 					continue
@@ -203,8 +203,8 @@ func endRun(ctx context.Context, log replica.Log, id event.RunID) error {
 }
 
 // deleteThreads deletes the deepest threads first. So after a crash, the root is still there, and its user deletes it again.
-func (d deletion) deleteThreads(c *gin.Context, f *threadTree) error {
-	descendants := slices.Clone(f.generations[1:])
+func (d deletion) deleteThreads(c *gin.Context, tree *threadTree) error {
+	descendants := slices.Clone(tree.generations[1:])
 	slices.Reverse(descendants)
 	err := eachThread(c.Request.Context(), descendants, func(ctx context.Context, thread event.ThreadID) error {
 		_, err := d.api.Log.Submit(ctx, event.DeleteThread{Thread: thread})

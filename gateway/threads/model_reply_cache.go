@@ -15,11 +15,12 @@ const (
 	listedBytes = 128
 )
 
-// replyCache has the original replies of a model that were found in the step records of ended runs. The prompt of each turn
-// of a chat needs those of all earlier turns, and a search for them reads every event of those runs.
+// replyCache has the original replies of a model that were found in the step records of ended runs. Unlike the transcript, an
+// original reply has what only that model understands, such as signatures. The prompt of each turn of a chat needs the replies
+// of all earlier turns, and a search for them reads every event of those runs.
 //
-// Nothing has to be removed when a run is deleted. A request asks only for the runs of a branch that it has just read, and a
-// [projection.ThreadRun] differs from each other run with its id. The cache checks no access.
+// Nothing has to be removed when a run is deleted. A request asks only for the runs of a branch that it has just read. A new run
+// with the same id has another key, because a [projection.ThreadRun] has a hash of the run's records. The cache checks no access.
 type replyCache struct {
 	byRun *memory.Cache[repliesKey, runReplies]
 }

@@ -8,7 +8,8 @@ import (
 	"net/http"
 )
 
-// This file relays a stream of server-sent events, so that it continues when its worker dies.
+// The worker is the process that runs the host, and this process stands between it and the clients. This file relays the
+// worker's server-sent events to a client, so that the stream continues when the worker dies and another one starts.
 
 // StreamHeader prepares a response with server-sent events that is not chunked and ends when the connection
 // closes. If the sending process dies, the client sees a normal end of the stream and reconnects. It does not
@@ -61,12 +62,12 @@ func (c *client) copy(from io.Reader) {
 		if err != nil {
 			return
 		}
-		whole := event.Bytes()[lineStart:]
+		line := event.Bytes()[lineStart:]
 		lineStart = event.Len()
-		if value, ok := bytes.CutPrefix(whole, []byte("id: ")); ok {
+		if value, ok := bytes.CutPrefix(line, []byte("id: ")); ok {
 			id = string(bytes.TrimRight(value, "\n"))
 		}
-		if len(whole) > 1 { // only an empty line ends an event
+		if len(line) > 1 { // only an empty line ends an event
 			continue
 		}
 		if _, c.err = c.w.Write(event.Bytes()); c.err != nil {

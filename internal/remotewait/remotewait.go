@@ -10,7 +10,7 @@ import (
 
 type key struct{}
 
-// With returns a context in which [Begin] calls begin. It can be called many times, and from several goroutines.
+// With returns a context in which [Begin] calls begin. begin can be called many times, and from several goroutines.
 func With(ctx context.Context, begin func(context.Context) error) context.Context {
 	return context.WithValue(ctx, key{}, begin)
 }

@@ -57,6 +57,7 @@ func Parse(expression, zone string, origin time.Time) (Table, error) {
 		return Table{every: every, origin: origin}, nil
 	case len(words) == 1 && shorthands[words[0]] != "":
 		words = strings.Fields(shorthands[words[0]])
+	// "@" is an unknown shorthand here. "=" is a prefix such as TZ=, but the zone has its own argument.
 	case len(words) != 5 || strings.ContainsAny(expression, "@="):
 		return Table{}, errForm
 	case dialect.MatchString(expression):
@@ -91,9 +92,11 @@ func (t Table) After(moment time.Time) time.Time {
 	return next
 }
 
-// Nearest returns the time that is closest to a moment, but at most a day before it. Of two, it returns the earlier one.
+// Nearest returns the time of the series that is closest to a moment, but at most a day before it. Of two equally close times,
+// it returns the earlier one. It corrects a stored time after the rules of its zone have changed.
 func (t Table) Nearest(moment time.Time) time.Time {
 	// later is the first time at or after the moment. Then search back by the same distance for a time that is at least as close.
+	// After excludes its argument, so both searches begin a millisecond earlier.
 	later := t.After(moment.Add(-time.Millisecond))
 	if first := t.After(moment.Add(-min(later.Sub(moment), 24*time.Hour) - time.Millisecond)); !first.After(moment) {
 		return t.Latest(first, moment)

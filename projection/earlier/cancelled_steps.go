@@ -7,7 +7,8 @@ import "slices"
 // whether a failure can have caused the cancel.
 //
 // A scope is the agent's function, or the function of one step. A [stepCall] is one step that a scope has called, and its outcome is
-// its result or failure. A position is an index among the step records.
+// its result or failure. A position is an index among the step records. A [moment] is a position together with results, the
+// number of outcomes that the scope's function had got by then. A step's field ended is the moment of its outcome or its cancel.
 //
 // A program cancels a step in two ways:
 //
@@ -21,13 +22,15 @@ func (c *stepCall) applyWithCancels(rec *retryRecord, position int) {
 	switch {
 	case rec.kind == cancel:
 		c.applyCancel(rec, position)
-	case c.hasCancel() && rec.kind == success: // the function of the scope has never got this result
+	// An outcome that is stored after the cancel is kept. But the function of the scope has never got it, so it does not go
+	// through apply, which would add it to the scope's outcomes.
+	case c.hasCancel() && rec.kind == success:
 		c.result = rec
 	case c.hasCancel() && rec.kind.isOutcome():
 		c.failures = append(c.failures, rec)
 	default:
 		c.apply(rec, position)
-		if rec.cancelled {
+		if rec.cancelled { // the second way: this failure came after the cancel of a Go context
 			c.cancel, c.cancelledAfter = rec, c.parent.byName[rec.cancelledAfter]
 		}
 	}
@@ -36,6 +39,7 @@ func (c *stepCall) applyWithCancels(rec *retryRecord, position int) {
 // applyCancel applies the record of a cancel. The function of the scope never gets the step's outcome, even if that was stored.
 func (c *stepCall) applyCancel(rec *retryRecord, position int) {
 	s := c.parent
+	// If the step has an outcome already, take it out of the scope's outcomes. Each later outcome then has one less before it.
 	if at := slices.Index(s.outcomes, c); at >= 0 {
 		s.outcomes = slices.Delete(s.outcomes, at, at+1)
 		for _, later := range s.outcomes[at:] {
@@ -43,6 +47,7 @@ func (c *stepCall) applyCancel(rec *retryRecord, position int) {
 		}
 	}
 	c.failures, c.cancel, c.ended = append(c.failures, rec), rec, moment{position, len(s.outcomes)}
+	// seen is the host's own count of the outcomes that the function had got at the cancel, or -1 if the record has none.
 	if rec.seen >= 0 {
 		c.ended.results = min(rec.seen, len(s.outcomes))
 	}
@@ -67,17 +72,19 @@ func (c *stepCall) isCancelled() bool { return c.cancel != nil }
 // until the program cancels the step again.
 func (c *stepCall) hasCancel() bool { return c.cancel != nil && c.cancel.kind == cancel }
 
-// mayBeCancelledBy reports whether a failure can have caused the cancel of the step. first is the first failure in the step's own
-// scope. since is the position of a failure in a scope around it.
-func (c *stepCall) mayBeCancelledBy(first moment, since int) bool {
+// mayBeCancelledBy reports whether a failure can have caused the cancel of the step. firstFailure is the first failure in the
+// step's own scope. outerFailure is the position of a failure in a scope around it.
+func (c *stepCall) mayBeCancelledBy(firstFailure moment, outerFailure int) bool {
 	switch {
 	case !c.isCancelled():
 		return false
-	case c.ended.position > since:
+	case c.ended.position > outerFailure: // the step ended after the outer failure
 		return true
-	case c.hasCancel():
-		return c.ended.after(first)
+	case c.hasCancel(): // the record of the cancel says when it came
+		return c.ended.after(firstFailure)
 	}
+	// A Go context was cancelled. The failure of the step can be stored much later, so its position does not say when. Look at
+	// the last outcome that the function had got before the cancel instead: it must be a failure, the first one or a later one.
 	before := c.cancelledAfter
-	return before != nil && before.failed() && before.ended.position >= first.position
+	return before != nil && before.failed() && before.ended.position >= firstFailure.position
 }

@@ -97,10 +97,11 @@ func (k *Sink) Close() error {
 		return fmt.Errorf("write snapshot %s: %w", k.ID(), err)
 	}
 	if k.meta.Kind == Marker {
-		// The state includes a marker's index already. For a received snapshot, that is true only after its restore.
+		// latest is the last entry that both the newest snapshot and the state include. The state includes a marker's index
+		// already. For a received snapshot, that is true only after its restore.
 		s.latest.Store(max(s.latest.Load(), k.meta.Index))
 	}
-	return s.reap()
+	return s.reap() // removes the old snapshots
 }
 
 // Cancel implements raft.SnapshotSink.

@@ -27,13 +27,16 @@ const (
 
 // trial is one run of the agent with its resuming runs and children, and with at most one crash. This file drives a trial to
 // its end. It replaces a host that has died, decides on interrupts, and lets the test clock skip when all runs only wait.
+//
+// A point is a moment at which a host can die, such as just before a step. A skip is a jump of the cluster's clock. Several
+// trials share that clock, so the test's scheduler skips only when all of them are idle.
 type trial struct {
 	test   *crashTest
 	client *client.Client
 	prefix string           // of the ids of all its runs and threads
 	diesAt func(point) bool // is called with the mutex
 
-	// The following belong to the goroutine of run.
+	// Only the goroutine that executes [trial.run] uses the following.
 	host    *host
 	resumed map[event.RunID]bool
 
@@ -43,7 +46,7 @@ type trial struct {
 	changes  int                   // counts what has happened, so that a poll can tell whether its view is still current
 	broken   error                 // of Serve
 	failures map[event.RunID]error // the errors of agents, which readers do not get
-	parallel map[event.RunID]bool  // the runs with steps in goroutines
+	parallel map[event.RunID]bool  // the runs that call steps from goroutines, so that the order can vary
 	keys     []string              // of all steps
 	history
 }
@@ -79,6 +82,7 @@ func (t *trial) change(f func()) {
 
 // run runs the trial until nothing more can happen in it.
 func (t *trial) run() (_ *report, err error) {
+	// The trial joins the scheduler now, and leaves it at the return.
 	defer t.test.scheduler.join()()
 	ctx := t.test.cluster.life
 	if err := t.createRun(ctx, client.NewRun{RunID: event.RunID(t.prefix + "run"), ThreadID: t.thread()}, t.test.Input); err != nil {
@@ -117,7 +121,7 @@ func (t *trial) createRun(ctx context.Context, n client.NewRun, input any) (err 
 	return err
 }
 
-// cancelOpenRuns ends the runs that are left, because each skip would wait for their hosts.
+// cancelOpenRuns ends the runs that are left. Otherwise each later skip of the shared clock would wait for their hosts.
 func (t *trial) cancelOpenRuns(ctx context.Context) error {
 	runs, err := t.runs(ctx)
 	for _, run := range runs {
@@ -174,6 +178,7 @@ func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	if t.host.isDead() {
 		return nil, t.replaceHost(ctx)
 	}
+	// works has an entry for each run on which the host works now.
 	t.mu.Lock()
 	works, broken := maps.Clone(t.host.works), t.broken
 	r = &idleState{host: t.host, changes: t.changes}
@@ -191,10 +196,10 @@ func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 		return nil, err
 	}
 	// The trial is idle if each run on the host only waits, and no message or child has ended its wait. Find the earliest
-	// timer among these waits and the timeouts of the runs.
+	// timer among these waits and the timeouts of the runs. Rests reports whether a run only waits, and when its first timer is due.
 	for _, w := range works {
-		due, ok := w.state.Rests()
-		if !ok || w.state.HasNews(ctx) {
+		due, onlyWaits := w.state.Rests()
+		if !onlyWaits || w.state.HasNews(ctx) {
 			return nil, nil
 		}
 		r.expect(due)
@@ -236,8 +241,8 @@ func (t *trial) isStillIdle(r idleState) bool {
 	works, changes := slices.Collect(maps.Values(r.host.works)), t.changes
 	t.mu.Unlock()
 	return changes == r.changes && !r.host.isDead() && !slices.ContainsFunc(works, func(w *work) bool {
-		_, ok := w.state.Rests()
-		return !ok
+		_, onlyWaits := w.state.Rests()
+		return !onlyWaits
 	})
 }
 
@@ -342,6 +347,7 @@ func (t *trial) obstacle(runs []event.Run) error {
 func (t *trial) endless(format string, args ...any) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// after is " after a crash …", or empty in a trial without a crash.
 	return finding("The run does not end%s.\n%s", t.crash.after(), fmt.Sprintf(format, args...))
 }
 

@@ -13,9 +13,10 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The run with an approval can wait behind an older open run. That older run must not change the approved tool call,
-// for example with a snapshot of its messages. A node reviews such events before it proposes them. approval_review.go
-// has the review of the approval itself.
+// A person approves a tool call, but the run with that approval is queued behind an older open run of the thread. The older run
+// could now send a snapshot of its messages in which the call has other arguments. The approval would then let a call run that
+// nobody has seen. So a node checks ("reviews") each event that lists tool calls before it proposes the event.
+// approval_review.go has the review of the approval itself.
 
 // PrecedesApproval reports whether the approval of a call waits behind an open run. It reads no event.
 func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error) {
@@ -98,6 +99,7 @@ func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (ev
 // call of one of the interrupts, which runs[interrupted] has raised.
 func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.RunRead, interrupted int, interrupts []*stored.Interrupt, events []event.Event) error {
 	tail := runs[len(runs)-1].Run.Tail
+	// Wait until the node has the memory for this transcript.
 	if err := reserveFold(ctx, projection.KindTranscript, tail, runs...); err != nil {
 		return err
 	}
@@ -105,6 +107,7 @@ func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.
 	if err != nil {
 		return err
 	}
+	// A watch remembers its call as it is now, and notices if later events replace it.
 	watches := make([]*projection.CallWatch, len(interrupts))
 	for n, i := range interrupts {
 		watches[n] = projection.WatchCall(transcript, i.Call)

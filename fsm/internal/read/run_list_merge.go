@@ -12,6 +12,12 @@ import (
 
 // A list of runs has two sources, both sorted by stream id: the runs in Badger, and the runs that have changed in memory since the last
 // flush. This file merges them. If both have a run, the one in memory counts. [newLister] has prepared the sources.
+//
+// The candidates in Badger come in one of two ways:
+//
+//   - From a walk over l.index, the index that fits the query best, such as that of a status. The index of all runs (KeyHead)
+//     also contains each run's head, its stored state. With any other index, the head must be looked up.
+//   - From l.sids, a list of stream ids, if l.listed is set.
 
 // each calls f with the runs after the cursor until f returns false. This can include runs in memory that the index
 // would not list, so f must check each run.
@@ -40,9 +46,11 @@ type runMerge struct {
 
 func (m *runMerge) isOver() bool { return m.err != nil || m.stopped }
 
-// walkIndex visits the runs of the index, unless the candidates are listed. If the index has too many runs without the wanted prefix, it
-// tries to list the wanted runs by their ids instead, which may cost about as much as the walk did. If they are too many for that, the
-// walk continues with four times the allowance. See run_list_prefix.go.
+// walkIndex visits the runs of the index, unless the candidates are listed already.
+//
+// The index is not sorted by run id. So a query for a rare prefix, such as a small tenant, would skip most of its runs. After an
+// allowance of skipped runs, walkIndex tries to list the runs with the prefix by their ids instead. That lookup may cost about as
+// much as the walk did. If it finds too many ids, the walk continues with four times the allowance. See run_list_prefix.go.
 func (m *runMerge) walkIndex(ctx context.Context) {
 	allowance := maxSkipped
 	if m.index[0] == stored.KeyHead {
@@ -79,7 +87,7 @@ func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *b
 	r, m.err = m.readHead(ctx, sid, head)
 	switch {
 	case m.err != nil:
-	case r == nil: // deleted
+	case r == nil: // deleted. It counts as skipped only if there is a prefix that could be looked up instead
 		if m.lookup.prefix != "" {
 			m.skipsLeft--
 		}
@@ -123,7 +131,8 @@ func (l *lister) readHead(ctx context.Context, sid stored.StreamID, head *badger
 	return r, ctx.Err()
 }
 
-// walk calls visit with the runs of the chosen indexes, beginning at the cursor, until visit returns false.
+// walk calls visit with the runs of the index, beginning at the cursor, until visit returns false. A run must also be in each
+// of the further indexes in l.labels.
 func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
 	from := l.after
 	// The zero cursor means the beginning. For a descending list, that is the highest possible id.

@@ -15,6 +15,9 @@ import (
 // ThreadSnapshot is a thread at one moment, from which its runs and interrupts can be read without the state's lock. It has
 // copies of the thread's changes that are only in memory (in the overlays), and a view of Badger that was opened under the same
 // lock. Each lookup tries the copies first. The caller closes the snapshot.
+//
+// The runs of a thread are numbered in order of creation. This number is a run's position, or ordinal. The stored types call it
+// a "place". A head is the stored state of a thread or of a run. Keys contain fp, the hash of the thread's id.
 type ThreadSnapshot struct {
 	state      *state.State // the current state, which can be newer
 	cache      *state.Cache // of the view's store
@@ -116,7 +119,9 @@ func (t *ThreadSnapshot) run(s stored.StreamID) (*stored.Run, error) {
 
 // cursor returns the thread's current position. This is the tail of the first open run, because all later events come
 // after the end of this run. If no run is open, it is the end of the last run that was not skipped. So a
-// reader of the thread's events reaches the cursor.
+// reader of the thread's events reaches the cursor. A skipped run has ended before its turn, for example by a cancel.
+//
+// ordinalOf and futureOrdinal add the era to a position, so that a cursor from before a restore can be recognised.
 func (t *ThreadSnapshot) cursor() (event.ThreadCursor, error) {
 	if len(t.open) > 0 {
 		r, err := t.run(t.open[0].SID)
@@ -135,8 +140,8 @@ func (t *ThreadSnapshot) cursor() (event.ThreadCursor, error) {
 		return event.ThreadCursor{Ordinal: futureOrdinal(t.state, t.head.Next)}, err
 	}
 	end := event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}
-	// Go back over the skipped runs. (No run is open, so an Unheard run is a skipped one.) If a deleted run comes before them,
-	// the cursor stays at the thread's end.
+	// Go back over the skipped runs. Unheard means queued or skipped, and here no run is queued, because none is open. If a
+	// deleted run comes before the skipped ones, the cursor stays at the thread's end.
 	for r.Dispatch.Unheard() && r.Ordinal > 0 {
 		if r, err = t.at(r.Ordinal - 1); err != nil || r == nil {
 			return end, err
@@ -145,11 +150,11 @@ func (t *ThreadSnapshot) cursor() (event.ThreadCursor, error) {
 	return event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}, nil
 }
 
-// Each calls f with the thread's runs, the newest first, until f returns false. With head, it uses only the chain of
-// parents that ends there. If head is not a run of the thread, the error is RunNotFound or RunDeleted.
-func (t *ThreadSnapshot) Each(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
-	if head != "" {
-		return t.chain(ctx, head, f)
+// Each calls f with the thread's runs, the newest first, until f returns false. With leaf, it uses only that run and its chain
+// of parents. If leaf is not a run of the thread, the error is RunNotFound or RunDeleted.
+func (t *ThreadSnapshot) Each(ctx context.Context, leaf event.RunID, f func(*stored.Run) bool) error {
+	if leaf != "" {
+		return t.chain(ctx, leaf, f)
 	}
 	// There can be many positions of purged runs before the oldest run. So the loop ends when it has seen all Live runs.
 	for n, left := t.head.Next, t.head.Live; n > 0 && left > 0; n-- {
@@ -170,16 +175,16 @@ func (t *ThreadSnapshot) Each(ctx context.Context, head event.RunID, f func(*sto
 	return nil
 }
 
-func (t *ThreadSnapshot) chain(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
+func (t *ThreadSnapshot) chain(ctx context.Context, leaf event.RunID, f func(*stored.Run) bool) error {
 	seen := make(map[event.RunID]bool)
-	for id := head; id != "" && !seen[id]; {
+	for id := leaf; id != "" && !seen[id]; {
 		seen[id] = true
 		r, err := t.runByID(id)
 		if err == nil {
 			err = ctx.Err()
 		}
 		switch {
-		case id != head && (errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)):
+		case id != leaf && (errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)):
 			return nil // the chain stops here
 		case err != nil:
 			return err
@@ -271,8 +276,8 @@ func (t *ThreadSnapshot) AllInterrupts() (map[stored.Fingerprint]*stored.Interru
 	return all, stored.ProveInterrupts(&t.head, all)
 }
 
-// CallsReview returns the thread's version for a review of events that list tool calls. Apply uses it to check that a review of
-// this snapshot is not outdated. See [event.Review].
+// CallsReview returns a version of the thread. Before a node proposes an event that lists tool calls, it checks ("reviews")
+// that the event changes no approved call. Apply compares the version, to notice an outdated check. See [event.Review].
 func (t *ThreadSnapshot) CallsReview() event.Review { return t.head.CallsReview() }
 
 // Review is [ThreadSnapshot.CallsReview] for a review of decisions on interrupts.

@@ -12,8 +12,8 @@ import (
 type Entry struct {
 	Index, Term uint64
 	event.Entry
-	// Frames has the compressed form of each appended event that the log has in compressed form. No decision may depend on
-	// it. The Raw of these events is valid only during Apply.
+	// Frames has, for each event that the log stores compressed, these compressed bytes. The state can keep them instead of the
+	// plain event. No decision may depend on Frames. The Raw of these events is valid only during Apply.
 	Frames map[*event.Event][]byte
 }
 
@@ -26,8 +26,8 @@ type Outcome struct {
 
 // Apply applies an entry to the state. It must be called within [state.State.Change]. Without a lessor, the outcome has no
 // leases. Apply panics if stored state cannot be read.
-func Apply(s *state.State, e Entry, lessor bool) Outcome {
-	tx := begin(s, e.Index, lessor)
+func Apply(s *state.State, e Entry, hasLessor bool) Outcome {
+	tx := begin(s, e.Index, hasLessor)
 	tx.frames = e.Frames
 	results := applyEntry(tx, e)
 	return Outcome{Results: results, Wake: tx.wake, Leases: tx.leaseViews}
@@ -55,7 +55,7 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 	for i, c := range e.Commands {
 		r, err := applyCommand(tx, i, c)
 		if err == nil {
-			err = reconcileCalls(tx)
+			err = reconcileCalls(tx) // updates the child runs that the command has affected, and stops them if necessary
 		}
 		if err != nil {
 			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, e.Index, e.Term, err))
@@ -78,7 +78,7 @@ func applyEntry(tx *transaction, e Entry) []event.Result {
 		tx.effect(uint64(mt.Changes.First), uint64(mt.Changes.Tail), mt.Changes.Chain)
 	}
 	mt.StateHash = tx.effects.Sum64()
-	mt.Streams = tx.state.StreamNames.Proof()
+	mt.Streams = tx.state.StreamNames.Proof() // the count and the checksum of the names of plain streams
 	return results
 }
 

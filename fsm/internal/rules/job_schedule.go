@@ -22,6 +22,7 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 		return refuse(event.ErrKeyNotFound)
 	}
 	s := stored.Schedule{ID: c.ID, SchedulePlan: c.Plan, Owner: c.Owner}
+	// size becomes the size of all schedules of the tenant after this command.
 	size := tx.state.Schedules.Size(event.Tenant(c.ID)) + s.Size()
 	old := tx.state.Schedules.Find(c.ID)
 	if old != nil {
@@ -33,13 +34,14 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 	switch {
 	case size > event.MaxScheduleBytes:
 		return refuse(&event.TooLarge{What: "bytes in the schedules of a tenant", Limit: event.MaxScheduleBytes})
-	// The schedule is new or has other times. With Next at 0, the leader computes the first time after Since.
+	// The schedule is new or has other times. Next = 0 asks the leader for the first time after Since, which is now.
 	case old == nil || !s.SameTimes(&old.SchedulePlan):
 		s.Next, s.Since = 0, tx.clock().TimeOfDay()
 	// Nothing changes.
 	case s.Equal(&old.SchedulePlan) && s.Owner == old.Owner && s.Paused == old.Paused:
 		return event.Result{}
 	}
+	// The old input or metadata is user data that is still in the files. Clusters below LevelChanges record no erasure for it.
 	if old != nil && (replaces(s.Input, old.Input) || replaces(s.Metadata, old.Metadata)) && tx.level >= event.LevelChanges {
 		recordErasure(tx)
 	}
@@ -65,6 +67,7 @@ func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
 }
 
 // fireSchedule moves a schedule on to its next time, and creates the run for the present one unless it must be skipped.
+// position is the index of the command in its entry, which becomes a part of the run's internal id.
 func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.Result, error) {
 	now := tx.clock().TimeOfDay()
 	old := tx.state.Schedules.Find(c.ID)
@@ -129,7 +132,7 @@ func rewindSchedules(tx *transaction) {
 
 // storeProgress makes s the present schedule, and stores its progress.
 func storeProgress(tx *transaction, s stored.Schedule) {
-	s.Version = tx.index
+	s.Version = tx.index // a FireSchedule that the leader has computed from an older version is now refused
 	tx.state.Schedules.Set(&s)
 	_, key := stored.ScheduleKeys(s.ID)
 	setPair(tx, key, s.EncodeProgress())

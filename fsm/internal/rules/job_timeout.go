@@ -8,7 +8,7 @@ import (
 )
 
 // The rules for timeouts. A run can have two: Timeout counts from when a host first gets the run, and CallTimeout limits how long a
-// caller waits for a child run.
+// caller waits for a child run. Each has a duration, Ms, and a deadline, At. At is 0 until Begun starts the time.
 //
 // A run that times out is cancelled with the reason [event.StopTimeout], so that hosts of every version stop it. Only its end differs
 // from a cancel: the cluster always writes the terminal event, and the run fails.
@@ -17,8 +17,8 @@ import (
 func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retried *stored.Run) {
 	switch {
 	case retried != nil:
-		from := retried.Dispatch.OrZero()
-		d.Timeout, d.CallTimeout = event.Timeout{Ms: from.Timeout.Ms}, from.CallTimeout.Begun(tx.now)
+		failed := retried.Dispatch.OrZero()
+		d.Timeout, d.CallTimeout = event.Timeout{Ms: failed.Timeout.Ms}, failed.CallTimeout.Begun(tx.now)
 	case c.Caller == "":
 		d.Timeout.Ms = c.TimeoutMs
 	// A deferred child starts after its caller has ended, and its time begins only then.
@@ -41,11 +41,13 @@ func beginTimeout(tx *transaction, r *stored.Run) {
 // timeOut stops a run whose deadline has come.
 func timeOut(tx *transaction, c *event.TimeOut) (event.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
+	// The verdict is outdated if the run is gone, or is no longer overdue.
 	if refusal != nil || err != nil || overdue(tx, r) == event.StopNone {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	// An ended run has a deadline only as a child that waits for a decision. reconcileCalls stops it at the end of this command.
-	// It first computes the expiry of the interrupts again, because the clock can have been corrected.
+	// An ended run has a deadline only if it is a child that has ended with an interrupt, and waits for a decision. callChanged
+	// queues it for [reconcileCalls], which runs at the end of this command. That computes the expiry of the interrupts again,
+	// because the clock can have been corrected, and then stops the child.
 	if r.Ended() {
 		callChanged(tx, r.Thread)
 		return event.Result{}, nil
@@ -68,13 +70,15 @@ func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refus
 	if !r.Dispatch.TimedOut() || walk == nil || !walk.Ended() {
 		return nil, nil
 	}
-	result, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+	result, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64) // no limit for the size of the closing events
 	return &event.RunEnded{TerminalOffset: result.Appended.Tail - 1}, err
 }
 
 // takeOverCalls prepares the children of a failed run for its new retry. It ends the children that have timed out but are still open,
 // so that the retry can continue them. For the other children, it restarts the call's timeout.
 func takeOverCalls(tx *transaction, retry *stored.Run) error {
+	// A call is the thread of a child. Its live runs are those that are open or wait for a decision. Work is the first run of the
+	// retry's chain of resumes and retries, so the calls of other runs in the thread are left alone.
 	return eachCall(tx, retry.Thread, retry.Work(), func(_ event.ThreadID, live []stored.StreamID) error {
 		return eachLive(tx, live, func(r *stored.Run) (err error) {
 			switch {

@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// State is the result of the log up to one entry. Apply changes it between two entries. Readers take references at one
-// moment under Mu, and then read without it: see [State.ReadRun] and [State.HoldStore].
+// State is the result of the log up to one entry. Apply changes it one entry at a time, and readers never see a part of an entry.
+// They take references at one moment under Mu, and then read without it: see [State.ReadRun] and [State.HoldStore].
 type State struct {
 	// Mu protects the fields below. Apply holds it while it applies one entry, whose changes go into an overlay in memory. The
 	// flusher holds it when it freezes that overlay (a "cut"), and when it drops the overlay after writing it to Badger. Readers
@@ -21,11 +21,14 @@ type State struct {
 	Changed sync.Cond // on Mu: the frozen overlay was dropped, or the machine stops
 	Stopped error     // why the machine accepts no more entries
 
+	// layers has the overlays, the caches and Badger. The three lookups search them, the newest data first.
 	layers
 	runLookup
 	threadLookup
 	streamLookup
 
+	// The following are always in memory. Expiries has the plain streams that expire, and Subs the subscriptions. Packs reads
+	// the archive. Tasks is the queue of maintenance that readers request from the flusher.
 	OpenRuns  stored.OpenRuns
 	Locks     map[event.LockName]*stored.Lock
 	Sources   map[stored.StreamID]uint64 // how many forks read a log
@@ -68,8 +71,8 @@ func New(packs PackSource, touchIndex func(event.SID), onFatal func(error)) *Sta
 	return s
 }
 
-// Adopt replaces the state by that of a store. res contains the data that was read from it. The caller must hold Mu
-// exclusively.
+// Adopt replaces the state by that of a store. res contains the data that was read from it. recentBytes limits the flushed
+// records that stay in memory for live tails. The caller must hold Mu exclusively.
 func (s *State) Adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.Latest.Retire()
 	s.layers = layers{Store: st, Latest: stored.NewStoreView(st), Active: stored.NewOverlay(), Flushed: res.Meta.Index}

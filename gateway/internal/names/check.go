@@ -19,14 +19,15 @@ import (
 // pendingKey is the context key of a check that waits for the fields of the body.
 type pendingKey struct{}
 
-// Check lists the unknown names of a request in the response. For a strict request with such names, it returns an
-// [*Unknown]. A request is strict if it has "Prefer: handling=strict". If the route has fields, [CheckFields] does both
-// instead, when the handler parses the body. So the body is parsed only once.
+// Check looks for names that the route does not know, such as a misspelled query parameter or field of the body. It lists them
+// in a header of the response. A request with "Prefer: handling=strict" also fails with an [*Unknown]. If the route has fields,
+// [CheckFields] does all this instead, when the handler parses the body. So the body is parsed only once.
 func (r *Route) Check(c *gin.Context) error {
 	switch {
 	case r.Fields != nil:
 		c.Set(pendingKey{}, r)
 		return nil
+	// A free body has the user's data, such as events, whose names are not checked.
 	case r.FreeBody || c.Request.ContentLength == 0:
 		return r.check(c, nil)
 	}
@@ -52,7 +53,8 @@ func CheckFields(c *gin.Context, sent iter.Seq[string]) ([]string, error) {
 
 func (r *Route) check(c *gin.Context, unknownFields []string) error {
 	var found list
-	// An append ignores Idempotency-Key. A client that sends it wrongly believes that a retry is safe, so it is reported.
+	// An append (only its route has Producer) ignores Idempotency-Key. A client that sends that header wrongly believes that a
+	// retry is safe, so it is reported.
 	if r.Producer != "" && c.Request.Header[idempotencyKey] != nil {
 		found.add(inHeader, idempotencyKey)
 	}

@@ -61,22 +61,24 @@ func (c *schedulesCmd) measure(ctx context.Context, t *cli.Terminal) (result sch
 	if err := cl.RequireLevel(ctx, event.LevelJobs, "schedules"); err != nil {
 		return result, err
 	}
-	r, err := findRoles(ctx, cl)
+	nodeRoles, err := findRoles(ctx, cl)
 	if err != nil {
 		return result, err
 	}
-	m, err := newMeter(cluster.Nodes, r)
+	cpuMeter, err := newMeter(cluster.Nodes, nodeRoles)
 	if err != nil {
 		return result, err
 	}
 	idle := func() float64 {
 		sleep.For(ctx, c.Duration) // the nodes write what is in memory
-		return m.during("", func() { sleep.For(ctx, c.Duration) }).LeaderCPU
+		return cpuMeter.during("", func() { sleep.For(ctx, c.Duration) }).LeaderCPU
 	}
 	result = schedulesResult{Schedules: c.Schedules, WithoutCPU: idle()}
+	// The schedules must not be due before the second measurement has ended. Allow for its two sleeps, for 2 ms to create each
+	// schedule, and for a second more. Then round up to a whole minute, as cron needs.
 	preparation := 2*c.Duration + time.Duration(c.Schedules)*2*time.Millisecond + time.Second
 	due := time.Now().Add(preparation + time.Minute).Truncate(time.Minute)
-	if err := c.create(ctx, r.leader, due); err != nil {
+	if err := c.create(ctx, nodeRoles.leader, due); err != nil {
 		return result, err
 	}
 	if result.WithCPU = idle(); time.Now().After(due) {
@@ -88,7 +90,7 @@ func (c *schedulesCmd) measure(ctx context.Context, t *cli.Terminal) (result sch
 	return result, err
 }
 
-// create sets daily schedules for a minute.
+// create creates daily schedules for the hour and minute of due. It borrows the parallel requests of the benchmark growth.
 func (c *schedulesCmd) create(ctx context.Context, leader string, due time.Time) error {
 	body := fmt.Appendf(nil, `{"cron":"%d %d * * *","input":%s}`, due.UTC().Minute(), due.UTC().Hour(), benchInput)
 	return (&growth{leader: leader}).create(ctx, c.Schedules, func(i int) []byte {

@@ -15,9 +15,10 @@ import (
 // handshakeTimeout limits how long [PreferTLS] waits for silent nodes.
 const handshakeTimeout = 2 * time.Second
 
-// PreferTLS changes a server's address from http:// to https:// if the access file lists it with https://. The plain address is
-// usually left in RUNLOG_SERVER from the time before the cluster was secure. But it is right for nodes with --plain-http. So the
-// addresses change only if one of these nodes responds with TLS. access can be nil.
+// PreferTLS changes a server's address from http:// to https:// if the access file, which has the user's credential and the
+// cluster's addresses, lists it with https://. The plain address is usually left in RUNLOG_SERVER from the time before the
+// cluster was secure. But it is right for nodes with --plain-http. So the addresses change only if one of these nodes responds
+// with TLS. access can be nil.
 func PreferTLS(servers []string, access *client.Access) []string {
 	if access == nil {
 		return servers

@@ -20,9 +20,9 @@ import (
 // all nodes that were asked, and best is the most current of them. In a view, a member has the role "unreachable" if it does not
 // respond to that node, and "stranger" if it responds with another data directory than the cluster knows.
 
-// Cluster asks all servers, compares their views, and examines every member. silence is the level of the finding if no server
-// responds.
-func (e *Examination) Cluster(ctx context.Context, silence Level) {
+// Cluster asks all servers, compares their views, and examines every member. levelIfSilent is the level of the finding if no
+// server responds.
+func (e *Examination) Cluster(ctx context.Context, levelIfSilent Level) {
 	if len(e.Servers) == 0 {
 		return
 	}
@@ -42,23 +42,24 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		return
 	}
 	if err != nil {
-		r.add(silence, "cluster", e.adviseOnSilence(err), "%v", err)
+		r.add(levelIfSilent, "cluster", e.adviseOnSilence(err), "%v", err)
 		return
 	}
 	best := views.Best(e.node.clusterID)
 	if len(best.Cluster.Nodes) == 0 {
-		r.add(silence, "cluster", "start the node that has the data, and check its --data. Only a new cluster needs --bootstrap",
+		r.add(levelIfSilent, "cluster", "start the node that has the data, and check its --data. Only a new cluster needs --bootstrap",
 			"all nodes that respond are empty, and wait for a cluster")
 		return
 	}
+	// The function Cluster, unlike this method, only examines one view.
 	Cluster(r, &best.Cluster, e.Starting)
 	// e.Starting names a node that is checked before its start.
-	disagreement := Problem
+	disagreementLevel := Problem
 	if e.Starting != "" {
-		disagreement = Warning // the faults of other nodes must not keep this one from starting
+		disagreementLevel = Warning // the faults of other nodes must not keep this one from starting
 		e.node.compare(r, &best.Cluster)
 	}
-	Views(r, views, &best.Cluster, disagreement)
+	Views(r, views, &best.Cluster, disagreementLevel)
 	// Servers that the user has not named (e.Implied) need not respond.
 	if !e.Implied {
 		Failures(r, views.Failed, &best.Cluster)
@@ -129,12 +130,12 @@ func urlOf(view client.ClusterView, n client.ClusterNode) string {
 
 // adviseOnSilence says what to do if no server has described the cluster.
 func (e *Examination) adviseOnSilence(err error) string {
-	next := cli.TrustAdvice(err)
+	trustAdvice := cli.TrustAdvice(err)
 	response, responded := errors.AsType[*client.Problem](err)
 	switch {
-	case next != "":
+	case trustAdvice != "":
 		// A certificate or a credential was not accepted.
-		return next
+		return trustAdvice
 	case slices.Equal(e.Servers, cli.DevServers) && !responded:
 		return "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev"
 	case e.Starting != "" && !responded:
@@ -168,14 +169,14 @@ func (e *Examination) members(ctx context.Context, views census.Census, best cli
 	defer hc.CloseIdleConnections()
 	for _, n := range best.Cluster.Nodes {
 		url := urlOf(best, n)
-		response := slices.IndexFunc(views.Responses, func(v client.ClusterView) bool { return isFrom(v, best, n) })
-		if response >= 0 {
-			url = views.Responses[response].Server
+		viewIndex := slices.IndexFunc(views.Responses, func(v client.ClusterView) bool { return isFrom(v, best, n) })
+		if viewIndex >= 0 {
+			url = views.Responses[viewIndex].Server
 		}
 		if n.Role == "unreachable" || url == "" {
 			continue
 		}
-		if response < 0 && slices.Contains(e.misleading, url) {
+		if viewIndex < 0 && slices.Contains(e.misleading, url) {
 			notChecked(&e.Report, n.ID, url, errors.New("another node responds there"))
 			continue
 		}
@@ -188,7 +189,7 @@ func (e *Examination) members(ctx context.Context, views census.Census, best cli
 				checkNodeArchive(ctx, &e.Report, e.config(time.Second, url))
 			}
 		// The address should work from here: it has responded before, or it was given, or only the certificate is wrong.
-		case response >= 0 || given || cli.TrustAdvice(err) != "":
+		case viewIndex >= 0 || given || cli.TrustAdvice(err) != "":
 			e.Report.add(Problem, url, "curl -v "+url+"/readyz", "%v", err)
 		// The address is only advertised, and may work only in the cluster's network.
 		default:

@@ -10,7 +10,7 @@ import (
 const (
 	// maxBytes limits the lines that wait. Beyond it, the oldest are dropped, so the last lines of a process stay.
 	maxBytes = 1 << 20
-	// writeWait is how long a write waits for the output. So a working output has each line before the process can crash.
+	// writeWait is how long Write waits until its line has reached the output. So a crash loses no line, unless the output is slow.
 	writeWait = 20 * time.Millisecond
 	// flushWait is how long a process that ends waits for the output.
 	flushWait = 2 * time.Second
@@ -30,7 +30,7 @@ type Queue struct {
 	reported uint64 // the part of dropped that the output knows
 }
 
-// New returns a queue before output. report writes a note instead of dropped lines.
+// New returns a queue that writes to output. After lines were dropped, it calls report, which writes a note about them.
 func New(output io.Writer, report func(to io.Writer, lines uint64)) *Queue {
 	return &Queue{output: output, report: report}
 }
