@@ -17,12 +17,13 @@ import (
 	"github.com/runlog/runlog/internal/remotewait"
 )
 
-// Every node reads archived runs from the bucket, one block of a pack at a time. Blocks are checked and cached, and each read
-// has a time limit, so that a bucket that hangs causes an error.
+// A pack is an object in the bucket with many ended runs, and a block is a range of its bytes. Every node reads archived runs
+// from the bucket, one block at a time. Blocks are checked and cached, and each read has a time limit, so that a bucket that
+// hangs causes an error.
 
 // The limits of reads.
 const (
-	// fetchWithin limits the time for one block, with the wait for a free request.
+	// fetchWithin limits the time for one block, including the wait until the limits below allow its request.
 	fetchWithin = 7 * time.Second
 	// waitWhileStalled replaces fetchWithin as the caller's wait if the last fetch has just timed out. One client request can ask
 	// for the same block twice, and must still fail within 10 s.
@@ -31,7 +32,7 @@ const (
 	maxRequests     = 128
 	maxRequestBytes = 64 << 20
 	maxFetches      = 4096
-	// failureLasts is how long a failed fetch says something about the bucket. It is also the minimum time between two log
+	// failureLasts is how long the bucket counts as failing after a failed fetch. It is also the minimum time between two log
 	// messages about failed reads.
 	failureLasts = 10 * time.Second
 )
@@ -79,7 +80,7 @@ func newReader(ctx context.Context, store bucket.Store, cacheBytes int, logger *
 // close waits for the fetches. r.ctx must have ended.
 func (r *reader) close() {
 	r.mu.Lock()
-	clear(r.fetches) // under the lock, so that no fetch begins after this
+	clear(r.fetches) // find checks r.ctx under this lock, so no fetch begins after this
 	r.mu.Unlock()
 	r.fetching.Wait()
 }
@@ -232,8 +233,8 @@ func (r *reader) OpenPack(ctx context.Context, id event.PackID) (io.ReadCloser, 
 // readError converts an error of the store. It does not wrap it: a missing object must never look like a missing run, and
 // the bucket's timeout never like that of a request.
 //
-// A folder with packs also has an owner object. If both are missing, the node probably uses the wrong location. That is no
-// damage, and another node can serve the read.
+// Each cluster has a folder in the bucket, with its packs and an object named "owner". If both the pack and that object are
+// missing, the node probably uses the wrong location. That is no damage, and another node can serve the read.
 func (r *reader) readError(ctx context.Context, id event.PackID, err error) error {
 	if errors.Is(err, bucket.ErrNotFound) {
 		folder := bucket.Sub(r.store, id.Cluster)

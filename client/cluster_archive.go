@@ -25,21 +25,22 @@ func (c *operator) Archive(ctx context.Context) (event.ArchiveStatus, error) {
 // setArchiveTimeout limits one attempt to change the archive's setting. The nodes first check the bucket.
 const setArchiveTimeout = 30 * time.Second
 
-// SetArchive changes the archive's setting and returns the status after the change. If the archive is on afterwards,
-// all ended runs begin to move. It is safe to send the same change again. If a node does not see the leader's
-// archive, the error matches [event.ErrArchiveMismatch].
+// SetArchive changes the archive's setting and returns the status after the change. If the archive is on afterwards, all ended
+// runs begin to move into it. It is safe to send the same change again. If a node does not see the leader's archive, the error
+// matches [event.ErrArchiveMismatch].
 func (c *operator) SetArchive(ctx context.Context, change event.ArchiveChange) (event.ArchiveStatus, error) {
 	var s event.ArchiveStatus
-	var a *response
+	var resp *response
 	body, err := rawjson.Marshal(change)
 	if err == nil {
-		a, err = c.do(ctx, &call{
+		// finalCode: the call is not repeated if the archive is unavailable, although that status would allow it.
+		resp, err = c.do(ctx, &call{
 			method: http.MethodPut, path: archivePath, body: body, repeatable: true,
 			timeout: setArchiveTimeout, finalCode: event.CodeArchiveUnavailable,
 		})
 	}
 	if err == nil {
-		err = decode(a, &s)
+		err = decode(resp, &s)
 	}
 	if err != nil {
 		return event.ArchiveStatus{}, fmt.Errorf("set the archive: %w", explainOldNode(err))

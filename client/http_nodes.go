@@ -35,7 +35,7 @@ type servers struct {
 	short     shortRequests     // limits the number of concurrent requests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
 	probing chan struct{}
-	// level is a level that a node has reported for the cluster, or 0.
+	// level is a level (a version of the cluster's rules) that a node has reported, or 0.
 	level atomic.Uint64
 	// authorization is the header that every request has. It is empty for an open cluster.
 	authorization string
@@ -47,6 +47,7 @@ func newServers(cfg Config) (*servers, error) {
 	credential := ""
 	if cfg.Access != nil {
 		var err error
+		// apply also takes the servers and the CA from the access file, unless cfg has them.
 		if credential, err = cfg.Access.apply(&cfg); err != nil {
 			return nil, err
 		}
@@ -56,11 +57,12 @@ func newServers(cfg Config) (*servers, error) {
 		authorization: credential,
 		ownTransport:  cfg.HTTPClient == nil,
 
+		// Reads, writes and cancels each have their own slots.
 		short:   shortRequests{newSlots(), newSlots(), newSlots()},
 		probing: make(chan struct{}, 1),
 		http:    cfg.HTTPClient,
 		log:     cfg.Logger,
-		retry:   orDefault(cfg.RetryFor, 4500*time.Millisecond),
+		retry:   orDefault(cfg.RetryFor, 4500*time.Millisecond), // so that a call returns within 5 s
 		attempt: orDefault(cfg.AttemptTimeout, 2*time.Second),
 		idle:    orDefault(cfg.IdleTimeout, 20*time.Second),
 	}

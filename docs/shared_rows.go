@@ -9,6 +9,8 @@ import (
 
 // SharedRows finds the rows that are equal in the tables of several sections, so that a page prints each of them once.
 // The first cell of a row is its name. Add the rows of all sections before you call another method.
+//
+// A row is "own" if one section has it, "common" if more than half of the sections have it, and otherwise "shared".
 type SharedRows struct {
 	sections []string
 	rows     map[string]*sharedRow // by their cells

@@ -22,7 +22,8 @@ const UntrustedKey = "runlog.untrusted"
 const untrustedField = `"` + UntrustedKey + `":true`
 
 // MarkUntrusted returns the first events of a run with [UntrustedKey] in each system and developer message of an input
-// or a snapshot. All other bytes stay, and events is not changed. The events can be bare, or wrapped in records: see [Wrap].
+// or a snapshot. All other bytes stay, and events is not changed. The events can be bare, or each the field "chunk" of a record
+// of Durable Streams: see [Wrap].
 //
 // The error is an *[InvalidEvent] if JSON parsers could disagree about such a message, or if an event could write to one
 // or remove its mark. It is a *[TooLarge] if the marks do not fit into their event.
@@ -53,7 +54,8 @@ func MarkUntrusted(events []Event) ([]Event, error) {
 	return marked, nil
 }
 
-// HasResult reports whether events, bare or wrapped, have the result of a run or of a tool.
+// HasResult reports whether events, bare or wrapped, have the result of a run or of a tool. An agent trusts results, so a caller
+// that may only create runs must not send them.
 func HasResult(events []Event) bool {
 	return slices.ContainsFunc(events, func(e Event) bool {
 		return e.Header.Type == TypeToolCallResult || e.Header.Type == TypeRunFinished &&
@@ -64,7 +66,7 @@ func HasResult(events []Event) bool {
 // fieldMatch is a field that some parser finds under a name.
 type fieldMatch struct {
 	value []byte
-	exact bool
+	exact bool // the name also has the same case
 }
 
 // matchingFields returns all fields with a name. Parsers differ in which one they keep, and Go's ignores the case.
@@ -92,7 +94,8 @@ func isInstructionRole(role fieldMatch) bool {
 	return bytes.EqualFold(name, []byte("system")) || bytes.EqualFold(name, []byte("developer"))
 }
 
-// marker collects the edits that mark the messages of one event.
+// marker collects the edits that mark the messages of one event. Of the validator, it uses only the event's bytes (raw), the list
+// of edits, and the methods that apply them.
 type marker struct{ validator }
 
 // event marks the messages of an input and of a snapshot. It ignores the event's type, because that field can be repeated, too.
@@ -119,7 +122,8 @@ func (m *marker) event(e []byte) error {
 func (m *marker) message(message []byte) error {
 	roles, metadata := matchingFields(message, "role"), matchingFields(message, "metadata")
 	switch {
-	case slices.ContainsFunc(roles, func(r fieldMatch) bool { return scan.IsArray(r.value) }): // JavaScript turns it into text
+	// JavaScript can turn the array ["system"] into the text "system".
+	case slices.ContainsFunc(roles, func(r fieldMatch) bool { return scan.IsArray(r.value) }):
 		return errors.New("role is not a string")
 	case !slices.ContainsFunc(roles, isInstructionRole):
 	case isAmbiguous(roles):
@@ -167,6 +171,7 @@ func checkText(e []byte, h *Header, started map[string]bool) error {
 	if slices.ContainsFunc(matchingFields(e, "role"), isInstructionRole) {
 		return errors.New("a system or developer message must be in input.messages")
 	}
+	// This CUSTOM event brings the messages of a queued run into the transcript.
 	if slices.ContainsFunc(matchingFields(e, "name"), func(name fieldMatch) bool { return isText(name.value, TakenEventName) }) {
 		return errors.New("only a host can write " + TakenEventName)
 	}

@@ -44,10 +44,10 @@ const ExpectsKey = "runlog.expects"
 
 // IndependentKey is a field of the metadata of RUN_STARTED. With the value true, the run begins an independent job.
 //
-// A run with newBranch can mean two things. It can be an edit of a chat's first message, which replaces the interrupts of
-// the old branch. Or it can be one of several independent jobs in one thread, which must not do that. So a node sets this
-// field to true for a run with newBranch, unless the request comes from an edit or a regeneration in runlog's JavaScript or
-// Python client library.
+// A run that is created with the option newBranch follows no earlier run. That can mean two things. It can be an edit of a chat's
+// first message, which replaces the interrupts of the old branch. Or it can be one of several independent jobs in one thread,
+// which must not do that. So a node sets this field to true for a run with newBranch, unless the request comes from an edit or a
+// regeneration in runlog's JavaScript or Python client library.
 const IndependentKey = "runlog.independent"
 
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.
@@ -73,7 +73,7 @@ type ListedInterrupt struct {
 	ThreadID ThreadID   `json:"threadId"`
 	Agent    AgentName  `json:"agent,omitempty"`
 	AskedAt  Time       `json:"askedAt"`
-	ToolCall *AskedCall `json:"toolCall,omitempty"`
+	ToolCall *AskedCall `json:"toolCall,omitempty"` // hides Interrupt.ToolCall, also in the JSON
 }
 
 // AskedCall is the tool call that an interrupt names, as the interrupted run has stored it.

@@ -1,14 +1,20 @@
 package event
 
-// This file has the commands about subscriptions. stream_subscription.go explains subscriptions and wakes.
+// This file has the commands about subscriptions of the Durable Streams protocol. A subscription watches streams for a consumer.
+// A message is "pending" until the consumer has acknowledged it. A "wake" is one notification that messages are pending, together
+// with the consumer's lease to process them. A webhook subscription sends its wakes as POST requests. A "pull-wake" subscription
+// appends them to a stream, from which workers claim them.
+//
+// A subscription counts its wakes. The Generation of a command is this count, and says which wake the command is about.
 
 // Subscribe creates a subscription. If one with the same name and configuration exists, the result is that
 // subscription. Result.Created reports whether it is new.
 type Subscribe struct {
 	ID     SubscriptionID
 	Config SubscriptionConfig
-	Base   string
-	// Keys become the cluster's keys if it has none yet.
+	// Base is the scheme and host that the creator used to reach the cluster. The URLs for callbacks begin with it.
+	Base string
+	// Keys sign webhooks and authenticate tokens. They become the cluster's keys if it has none yet.
 	Keys SigningKeys
 	// Key identifies a repeated request.
 	Key IdempotencyKey
@@ -61,7 +67,7 @@ type NoteWebhook struct {
 	Failing bool
 }
 
-// Kind returns the command's number.
+// Kind returns the command's number. A webhook that watches ready runs instead of streams has a number of its own.
 func (c *Subscribe) Kind() Kind {
 	if c.Config.Ready != nil {
 		return KindSubscribeReady

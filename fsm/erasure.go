@@ -23,8 +23,9 @@ func (m *Machine) Deletions() uint64 { return m.state.Deletions.Load() }
 const maintenancePoll = 100 * time.Millisecond
 
 // Erase returns nil when no file of the state or its index has the content of runs and streams that were deleted before the call.
-// Records that forks read stay: see [Machine.KeepingForks]. Erase rewrites all tables, and waits for running scrubs and
-// exports. So it can take long. The machine works meanwhile.
+// A fork is a stream that shares the first records of another log. Such records stay: see [Machine.KeepingForks]. Erase rewrites
+// all tables, and waits for running exports and scrubs (checks of all stored data). So it can take long. The machine works
+// meanwhile.
 func (m *Machine) Erase(ctx context.Context) error {
 	if err := m.erase(ctx); err != nil {
 		return fmt.Errorf("fsm: erase: %w", m.state.StopIfDamaged(err))
@@ -47,7 +48,7 @@ func (m *Machine) erase(ctx context.Context) error {
 		return err
 	}
 	// Only the flusher may start background work in Badger, and only one such work can run. So ask the flusher again and
-	// again, until it has started the erasure.
+	// again, until it has started the erasure. Tasks.Await runs the function in the flusher's goroutine.
 	ended := make(chan error, 1)
 	for {
 		var started bool

@@ -27,8 +27,8 @@ func encode(v any) json.RawMessage {
 }
 
 // withSession returns a request's parameters with the agent's own id for the session.
-func withSession(params json.RawMessage, native string) map[string]json.RawMessage {
+func withSession(params json.RawMessage, agentSessionID string) map[string]json.RawMessage {
 	fields := fieldsOf(params)
-	fields["sessionId"] = encode(native)
+	fields["sessionId"] = encode(agentSessionID)
 	return fields
 }

@@ -10,7 +10,9 @@ import (
 )
 
 // An agent that could not load its session does not know the conversation so far. This file reads the conversation from the log,
-// and puts it as a text before the next prompt.
+// and puts it as a text before the next prompt. The API calls such a shortened conversation an "envelope".
+//
+// The thread of a session begins with a run that has only the session's settings, and no conversation: [recordRun].
 
 // envelopeChars is how many characters of the conversation the agent gets.
 const envelopeChars = 100_000
@@ -41,7 +43,7 @@ func withConversation(ctx context.Context, c *client.Client, run *heldRun, promp
 	if err != nil {
 		return nil, err
 	}
-	if conversation.Kept == 0 || conversation.Text == "" {
+	if conversation.Kept == 0 || conversation.Text == "" { // Kept counts the messages in the envelope
 		return prompt, nil
 	}
 	return translation.Blocks(prompt, translation.TextBlock(conversation.Text)), nil

@@ -2,9 +2,10 @@ package lease
 
 import "container/heap"
 
-// deadlineHeap has the items that will get a verdict, with the earliest key first. A renewal only makes a deadline later, so
-// it does not change the heap. Due checks the real deadline when the key is reached. So a renewal costs only a map lookup,
-// however many leases there are.
+// deadlineHeap has the leases that will get a verdict, such as "expired", with the earliest key first. An item's key is a time
+// that is never later than its next deadline. A renewal only makes a deadline later, so it does not change the heap.
+// [Lessor.Due] checks the real deadline when the key is reached. So a renewal costs only a map lookup, however many leases there
+// are.
 type deadlineHeap []*leaseItem
 
 func (q deadlineHeap) Len() int           { return len(q) }
@@ -35,7 +36,7 @@ func (q *deadlineHeap) Pop() any {
 // schedule updates the heap after the deadlines of an item have changed.
 func (l *Lessor) schedule(it *leaseItem) {
 	_, at, ok := it.nextVerdict()
-	at = max(at, it.notBefore)
+	at = max(at, it.notBefore) // notBefore is the earliest time of the item's next verdict
 	switch {
 	case !ok:
 		l.unschedule(it)
@@ -54,6 +55,8 @@ func (l *Lessor) unschedule(it *leaseItem) {
 	}
 }
 
+// heapOf returns the heap of an item. A run that waits for a time, a message or a child has its deadline on the log's clock, and
+// not on the Lessor's. So these runs have a heap of their own.
 func (l *Lessor) heapOf(it *leaseItem) *deadlineHeap {
 	if it.sleeps() {
 		return &l.sleepers

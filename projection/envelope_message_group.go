@@ -14,6 +14,12 @@ import (
 // To shorten a conversation for a model, runlog omits older messages and cuts long texts. But providers reject a tool call
 // without its result, and a result without its call. So this file divides a transcript into groups, which are kept or omitted as
 // a whole. It also cuts the texts of a group, and writes a group as plain text.
+//
+// The shortened conversation is called an "envelope", or a "prompt" if it is for the next call of a model. Reasoning is "signed"
+// if the provider has added a signature to it (field encrypted, or the metadata), and needs both back unchanged.
+//
+// Messages keep their strings as JSON: ids with their quotes, and texts and arguments as a "body", without the quotes. quote and
+// bodyOf encode a Go string in these two forms. quoted puts quotes around a body, and decoded returns the Go string.
 
 // messageGroup is one message, followed by exactly one result for each of its tool calls. Signed reasoning can precede a reply.
 //
@@ -22,11 +28,11 @@ import (
 type messageGroup struct {
 	messages     []*message
 	messageCount int // how many of the transcript's messages it represents
-	noteChars    int // the room for the notes that a prompt adds after it
+	noteChars    int // the room for placeholders that a prompt adds after it, as for a missing reply
 
 	// Only a [promptSizer] uses the following.
 	reasoning   []*message // the transcript's reasoning that belongs to the group, also if it has no signature
-	pinnedChars int        // the size of what is sent even above the limit
+	pinnedChars int        // the size of what is sent even above the size limit, such as the user's files
 	userMessage *message   // the user's message with its files, after [promptSizer.pinFiles]
 }
 
@@ -77,6 +83,7 @@ func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (grou
 	seen := make(map[string]bool) // the calls so far
 	var signed []*message         // reasoning that providers need back, before the message that follows it
 	var reasoning []*message      // all reasoning that has no group yet
+	// flushReasoning gives the reasoning that no reply has taken to the last group so far.
 	flushReasoning := func() {
 		if last := len(groups) - 1; last >= 0 {
 			groups[last].reasoning, reasoning = append(groups[last].reasoning, reasoning...), nil
@@ -120,7 +127,7 @@ func (m *message) hasProviderData() bool { return m.encrypted != "" || m.meta.se
 // by call id. seen has the ids of the earlier calls: newGroup skips these calls, and adds the new ids.
 func newGroup(m *message, results map[string][]*message, seen map[string]bool) messageGroup {
 	copied := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, name: m.name, encrypted: m.encrypted, isSummary: m.isSummary}
-	if m.role == roleOther { // providers know only the other roles
+	if m.role == roleOther { // AG-UI does not define the role, so no provider knows it. activityType has its name
 		copied.role = roleAssistant
 		copied.setText("[" + decoded(m.activityType) + "] " + m.plainText())
 	}
@@ -218,6 +225,7 @@ func (g messageGroup) cut(limit int) messageGroup {
 	out.messages = nil
 	for _, m := range g.messages {
 		short := *m
+		// Without encrypted, the signature is in the metadata. Reasoning is left out if that is too long.
 		if m.role == roleReasoning && m.encrypted == "" && m.meta.size() > limit {
 			continue
 		}
@@ -280,5 +288,6 @@ func (g messageGroup) text() string {
 			fmt.Fprintf(&b, "[call %s of %s] %s\n", decoded(c.id), decoded(c.name), decoded(quoted(c.args)))
 		}
 	}
+	// The marker lines around a text envelope contain "runlog-envelope". No message may be mistaken for one of them.
 	return strings.ReplaceAll(b.String(), "runlog-envelope", "runlog_envelope")
 }

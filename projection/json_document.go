@@ -2,9 +2,9 @@ package projection
 
 import "github.com/runlog/runlog/event/scan"
 
-// document is a JSON value that can be patched: the shared state, or the content of an activity. Values are kept as the bytes
-// that were sent, and parsed only along the paths of patches. So numbers keep their digits, and a large state that is never
-// patched costs only a copy.
+// document is a JSON value that can be patched: AG-UI's shared state, or the content of an activity message. Values are kept as
+// the bytes that were sent, and parsed only along the paths of patches. So numbers keep their digits, and a large state that is
+// never patched costs only a copy.
 type document struct {
 	root   *jsonNode
 	size   int           // of the serialised value, in bytes, approximately
@@ -12,7 +12,7 @@ type document struct {
 	shrunk []*objectNode // objects from which the current patch removed fields
 }
 
-// jsonNode is one value: a leaf that keeps its JSON, or a parsed object or array.
+// jsonNode is one value: a parsed object or array, or a leaf. A leaf is any value that is still raw JSON, also a whole object.
 type jsonNode struct {
 	raw     []byte // of a leaf; never changed, can be shared
 	obj     *objectNode
@@ -97,7 +97,7 @@ func (o *objectNode) get(key string) *jsonNode {
 	return nil
 }
 
-// compact deletes the removed fields when they outnumber the others.
+// compact deletes the removed fields when they outnumber the others by at least 8, so that small objects are not rewritten.
 func (o *objectNode) compact() {
 	if len(o.fields) < 2*len(o.index)+8 {
 		return

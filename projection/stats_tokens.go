@@ -19,7 +19,8 @@ type Spending struct {
 
 type modelKey struct{ provider, model string }
 
-// Apply processes one record, which must have the content of step records.
+// Apply processes one record of the run. A step record is an event with its content in the field "event". The caller must read
+// the records with that content, which ordinary reads hide.
 func (s *Spending) Apply(r event.Record) {
 	if event.IsStepRecord(r.Raw) {
 		s.add(scan.Member(r.Raw, "event"))

@@ -19,8 +19,10 @@ const retryEvery = 50 * time.Millisecond
 // leadership follows who is the leader of the cluster, and begins and ends this node's leader terms. Everything that only
 // a leader does depends on it.
 //
-// Winning Raft's election is not enough. The winner first commits a LeaderStart command. Its leader term begins when that
-// command is applied, because then its state includes all that earlier leaders committed.
+// Winning Raft's election is not enough. The winner first commits a LeaderStart command. When that is applied, its state includes
+// all that earlier leaders committed. The rest of Raft's term, in which the node can act as the leader, is its "leader term".
+//
+// A [leaderTerm] is also the clock for the "log's time": the timestamp that the leader writes into each entry.
 type leadership struct {
 	self  raft.ServerID
 	raft  *raft.Raft
@@ -32,7 +34,7 @@ type leadership struct {
 	}
 	level     func() event.Level // of a cluster that this node creates
 	clockSync *clockSync
-	ends      *endReport         // logs the runs that the cluster ends. It learns of a term before the leader term begins
+	ends      *endReport         // logs the runs that the cluster ends; reconcile tells it each new term
 	announce  func(index uint64) // tells the followers that the entry at index is committed
 	closeSignals
 	metrics *metrics
@@ -181,15 +183,16 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 		return false
 	}
 	l.ends.term.Store(term)
-	lt.base += max(l.state.LogTime()-lt.now(), 0) // an earlier leader may have written a later time
+	// An earlier leader may have written a later time. Then move the leader term's clock forward to it.
+	lt.base += max(l.state.LogTime()-lt.now(), 0)
 	l.leaderTerm.Store(lt)
 	l.metrics.leaderships.Inc()
 	l.logger.Info("leadership gained", "term", term, "index", l.state.Applied())
 	return true
 }
 
-// startTerm proposes LeaderStart and waits until it is applied. Then everything that earlier leaders committed is
-// applied, too. Only this entry lets the log's time leap. Apply never lets it go back. The time of the returned
+// startTerm proposes LeaderStart and waits until it is applied. Then everything that earlier leaders committed is applied, too.
+// Only this entry lets the log's time jump forward, to the time of day. Apply never lets it go back. The time of the returned
 // leader term counts from the entry's time, however long the commit takes.
 func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, error) {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
@@ -202,12 +205,14 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, e
 			commands = append(commands, event.RaiseLevel{Level: level})
 		}
 	}
-	now, clock := l.clockSync.termStart(ctx)
+	// clockCommands record how far the log's time is ahead of the time of day, if that has changed. The function asleep tells the
+	// leader term's clock how long this machine was suspended.
+	now, clockCommands := l.clockSync.termStart(ctx)
 	lt := beginLeaderTerm(term, now, asleep)
-	return lt, l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clock...)}))
+	return lt, l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clockCommands...)}))
 }
 
-// commit writes an entry without the queue, and waits until it is applied.
+// commit gives an entry directly to Raft, without the queue of group commit, and waits until it is applied.
 func (l *leadership) commit(ctx context.Context, entry []byte) error {
 	future := l.raft.Apply(entry, enqueueTimeout)
 	if err := l.await(ctx, future); err != nil {

@@ -36,7 +36,8 @@ func (s *s3) Warnings(ctx context.Context, prefix string) ([]string, error) {
 func (s *s3) readSettings(ctx context.Context) (found settings, err error) {
 	// check returns nil for a setting that the bucket does not have, and for one that the credentials cannot read.
 	check := func(setting, permission string, err error) error {
-		_, otherDocument := errors.AsType[xml.UnmarshalError](err) // a server that ignores the query lists the bucket
+		// A server that ignores the query for a setting lists the bucket instead, and so sends another XML document.
+		_, otherDocument := errors.AsType[xml.UnmarshalError](err)
 		switch r := responseOf(err); {
 		case otherDocument, r.StatusCode == http.StatusNotFound && hasS3ErrorBody(r) && r.Code != minio.NoSuchBucket,
 			r.StatusCode == http.StatusNotImplemented, r.StatusCode == http.StatusMethodNotAllowed:
@@ -48,6 +49,7 @@ func (s *s3) readSettings(ctx context.Context) (found settings, err error) {
 		}
 		return s.failed("read the "+setting+" of", "", err)
 	}
+	// minio-go drops the XML elements that it does not know, so the rules are parsed from the raw response.
 	var document []byte
 	if _, err = s.core.GetBucketLifecycle(captureResponseBody(ctx, &document), s.bucket); err == nil {
 		found.rules, err = parseRules(document)
@@ -80,7 +82,7 @@ func (s settings) warnings(prefix string) []string {
 	warnings := s.unread
 	oldVersionDays := 0 // after which a rule removes all old versions
 	for _, r := range s.rules {
-		all, some := r.selects(prefix)
+		all, some := r.selects(prefix) // whether the rule applies to all objects of the archive, and to any
 		if !some {
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 // exceeded Child.Timeout. It is also the cause of the ended context of such a step.
 var ErrTimeout = errors.New("the step has timed out")
 
-// errExpired ends the work in a scope whose time is over. The steps inside it get no outcome.
+// errExpired ends the work in a scope (the function of one step) whose time is over. The steps inside it get no outcome.
 var errExpired = errors.New("steps: the step around this one has timed out")
 
 // The range of a timeout. It is the same in all languages and in the cluster.
@@ -61,7 +61,7 @@ func (t stepCall) checkTimeout() error {
 	return nil
 }
 
-// timeoutMs returns the timeout in whole milliseconds within the range, or 0 if there is none.
+// timeoutMs returns the timeout, limited to the range and rounded up to milliseconds, or 0 if there is none.
 func (t stepCall) timeoutMs() int64 {
 	if t.timeout == 0 {
 		return 0

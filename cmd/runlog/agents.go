@@ -126,6 +126,7 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 	if c.All == (c.Agent != nil) {
 		return cli.UsageError("name one agent, or use --all")
 	}
+	// ConnectToOne fails if the given addresses belong to different clusters, of which the command would change only one.
 	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err

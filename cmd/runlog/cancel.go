@@ -64,9 +64,11 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Within < 0 {
 		return cli.UsageError("--within must not be negative")
 	}
+	// The command needs exactly one of the two: a run's id or filters.
 	if err := c.Check(c.RunID != "", c.query() != event.RunQuery{}); err != nil {
 		return err
 	}
+	// Filters concern the whole cluster. ConnectToOne fails if the given addresses belong to different clusters.
 	connect := c.Connect
 	if c.RunID == "" {
 		connect = c.ConnectToOne
@@ -138,11 +140,11 @@ func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cl
 	var mu sync.Mutex
 	counts := map[string]int{}
 	for _, round := range cancelRounds(runs) {
-		group, failed := errgroup.WithContext(ctx)
+		group, groupCtx := errgroup.WithContext(ctx)
 		group.SetLimit(cancelsAtOnce)
 		for _, id := range round {
 			group.Go(func() error {
-				r, err := c.cancel(failed, cl, id)
+				r, err := c.cancel(groupCtx, cl, id)
 				if err != nil {
 					return err
 				}
@@ -159,8 +161,9 @@ func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cl
 	if !c.DryRun {
 		fmt.Fprintf(t.Err, "%s: %d cancelled, %d had ended, %d refused.\n", cli.Plural(uint64(len(runs)), "run"), counts["cancelled"], counts["ended"], counts["refused"])
 	}
-	// Say how many interrupts stay pending. A dry run with --questions leaves this out, because it has just listed their runs. The
-	// report gets the selected runs that were on a host (they have no Wait) and are not children.
+	// Say how many interrupts stay pending. A dry run with --questions leaves this out, because it has just listed their runs.
+	// A run on a host (it has no Wait) may not have ended yet, and an interrupt that it has resumed is pending again at its
+	// end. So the report gets these runs, except children, and counts such interrupts, too.
 	if !c.DryRun || !c.Questions {
 		c.reportInterrupts(ctx, cl, t, slices.DeleteFunc(runs, func(r event.Run) bool { return r.Wait != nil || r.CallerRunID != "" }))
 	}

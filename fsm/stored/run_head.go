@@ -14,9 +14,9 @@ import (
 type LogHead struct {
 	SID       StreamID
 	Tail      event.Offset
-	Chain     uint64 // rolling hash over the log's own records: chainNext
+	Chain     uint64 // rolling hash over the log's own records: see [chainNext]
 	Bytes     uint64 // of the records, encoded
-	Producers uint64 // how many are stored
+	Producers uint64 // how many idempotent producers are stored for the log
 }
 
 // Head is what Apply keeps per run. It stays below 4 KiB: everything that grows with the run has
@@ -57,7 +57,7 @@ type Head struct {
 
 	MetadataBytes uint64
 
-	Framing framing
+	Framing framing       // whether its events are bare, or wrapped in numbered records
 	Ordinal event.Ordinal // its number in its thread
 	Answers uint64        // how many interrupts it resumed
 
@@ -87,6 +87,9 @@ type Acquisition struct {
 // MaxAcquisitions bounds the acquisitions whose keys a run stores.
 const MaxAcquisitions = 8
 
+// The first byte of a stored head is its version. Each version adds fields to the one before. An "ending" is the part of a
+// dispatch about timeouts, stops and deferred children. A "job" is the part that children and retries inherit, such as the
+// priority.
 const (
 	headDeleted = 0 // replaces the head of a deleted run
 	HeadVersion = 3

@@ -27,19 +27,19 @@ type reclaimer struct {
 	earliest    time.Time // when it can start
 	cancel      context.CancelFunc
 
-	resumed bool // resume has checked whether there is a mark
-	marked  bool // there is a mark
+	resumed bool // resume has checked whether Badger has [pendingMark]
+	marked  bool // Badger has [pendingMark]
 
 	collected time.Time // when the value log was last checked
 }
 
-// pendingMark is the key of the mark. It exists while much was removed and its space is not free yet. So a node that restarts
-// still knows that it must compact.
+// pendingMark is the key of the "mark", an empty entry in Badger. It exists while much was removed and its space is not free yet.
+// So a node that restarts still knows that it must compact. The key is the bare prefix of filler entries.
 var pendingMark = []byte{stored.KeyFiller}
 
 const (
-	// reclaimBytes is the minimum size of the removed data, and reclaimShare the minimum part of the store that it must
-	// be. So the amount of rewritten data stays in proportion.
+	// A compaction needs at least reclaimBytes of removed data, which must also be 1/reclaimShare of the store. So the amount of
+	// rewritten data stays in proportion.
 	reclaimBytes = 16 << 20
 	reclaimShare = 10
 	// The reclaimer starts when nothing was removed for reclaimQuiet, or after removals have continued for reclaimRest.
@@ -49,12 +49,12 @@ const (
 	reclaimRest  = time.Minute
 	reclaimApart = 30 * time.Second
 
-	// collectEvery is how often the node looks for files of the value log of which half is unused. Merging segments
-	// leaves such files.
+	// collectEvery is how often the node looks for files of the value log of which half is unused. Such files arise when the
+	// small segments in which a run's records were stored are merged into larger ones.
 	collectEvery = time.Minute
 )
 
-// recordRemoval records how much a sweep removed.
+// recordRemoval records that data was removed from Badger: deleted logs, or this node's copies of archived runs.
 func (r *reclaimer) recordRemoval(bytes int64) {
 	r.last = time.Now()
 	if r.removed == 0 {
@@ -98,7 +98,8 @@ func (r *reclaimer) work() error {
 	if err := r.resume(); err != nil {
 		return err
 	}
-	// A store in memory has no disk space to free, and only one background work can run in Badger at a time.
+	// A store in memory has no disk space to free. And only one background work can run in Badger at a time: Compacted(0)
+	// reports, without waiting, whether none is running.
 	if st.Dir() == "" || !st.Compacted(0) {
 		return nil
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// openRequests is a linked list of the running requests that have a credential. Each must end when its credential expires
-// or is revoked. One timer checks all of them, because most requests finish before it fires.
+// openRequests is a linked list of the running requests that have a credential. A [session] is one such request. Each must end
+// when its credential expires or is revoked. One timer checks all of them, because most requests finish before it fires.
 type openRequests struct {
 	mu    sync.Mutex
 	first *session

@@ -29,6 +29,7 @@ type Reader interface {
 func (api *API) Routes(route request.Router) {
 	operate := access.Whole(event.MayOperate)
 	route(http.MethodPatch, "/v1/agents", operate, api.pauseAll)
+	// The empty name stands for the runs without an agent's name.
 	route(http.MethodPatch, "/v1/agents/", operate, func(c *gin.Context) error { return api.set(c, "") })
 	route(http.MethodPatch, "/v1/agents/:name", operate, func(c *gin.Context) error {
 		name, err := request.PathID(c, "name")
@@ -53,7 +54,7 @@ func (api *API) pauseAll(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	access.Audited(c, "")
+	access.Audited(c, "") // the audit log records the request, even if it succeeds
 	if _, err := api.Log.Write(c, event.PauseAgents{Paused: paused}); err != nil {
 		return err
 	}

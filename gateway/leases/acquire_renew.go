@@ -30,7 +30,8 @@ type renewer interface {
 	Renew(ctx context.Context, renewals []raftlog.Renewal) ([]raftlog.RenewResult, error)
 }
 
-// leaseResponse is the response when a lease was acquired or renewed.
+// leaseResponse is the response when a lease was acquired or renewed. Open lists the messages and calls that the run has begun
+// and not ended. SkippedMs is how far tests have moved the node's clock.
 type leaseResponse struct {
 	Epoch           event.Epoch   `json:"epoch"`
 	Tail            *event.Offset `json:"tail,omitempty"`
@@ -54,17 +55,17 @@ func (g acquirer) terms(o *request.Object) (holder event.HolderID, leaseMs int64
 	return holder, leaseMs, wait
 }
 
-// acquire proposes an acquisition. While the lease is held by somebody else, it waits and tries again, until
-// the wait time is over. It tries again when this node's state shows that the lease is free. Appends of the
-// holder also wake it; then it only checks the state, with the function free.
-func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration, watch flow.Watch, free func() bool) (event.Result, error) {
+// acquire proposes an acquisition. While the lease is held by somebody else, it waits and tries again, until the wait time is
+// over. watch wakes it at each change, also at each append of the holder. So it first asks isFree, which reads this node's state,
+// and proposes again only if the lease is free.
+func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration, watch flow.Watch, isFree func() bool) (event.Result, error) {
 	if wait == 0 {
 		return g.log.Write(c, cmd)
 	}
 	var res event.Result
 	var refused error
 	err := g.live.Poll(c, watch, wait, func() (bool, error) {
-		if refused != nil && !free() {
+		if refused != nil && !isFree() {
 			return false, nil
 		}
 		res, refused = g.log.Write(c, cmd)
@@ -109,6 +110,7 @@ func (g acquirer) parseRenewal(c *gin.Context) (raftlog.Renewal, error) {
 
 // renew renews a lease and responds with the result.
 func (g acquirer) renew(c *gin.Context, r raftlog.Renewal) error {
+	// Check that the caller may renew. If its credential is limited to one epoch, this also sets r.Epoch.
 	if err := access.Of(c.Request.Context()).Renewal(c.Request.Context(), &r); err != nil {
 		return err
 	}
@@ -119,9 +121,9 @@ func (g acquirer) renew(c *gin.Context, r raftlog.Renewal) error {
 	if results[0].Refusal != nil {
 		return results[0].Refusal
 	}
-	a := leaseResponse{Epoch: r.Epoch, ExpiresInMs: results[0].ExpiresInMs}
+	renewed := leaseResponse{Epoch: r.Epoch, ExpiresInMs: results[0].ExpiresInMs}
 	if !r.Lock {
-		a.CancelRequested = &results[0].CancelRequested
+		renewed.CancelRequested = &results[0].CancelRequested
 	}
-	return response.Value(c, http.StatusOK, a)
+	return response.Value(c, http.StatusOK, renewed)
 }

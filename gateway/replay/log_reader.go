@@ -33,9 +33,9 @@ func (l *storedLog) Record(ctx context.Context, at event.Offset) (event.Record, 
 	return page.Records[0], true, nil
 }
 
-// ending returns the error that ends the replay. Usually this is err. But if the replay differs from the log only because the
-// cluster has closed the run, the host gets "run ended" instead of "diverged". The error never shows the content of step
-// records.
+// ending returns the error that ends the replay. Usually this is err. But if the host comes too late, the cluster has ended the
+// run with closing events of its own, which the replay does not have. If they are the only difference, the host gets "run ended"
+// instead of "diverged". The error never shows the content of step records.
 func (r *replay) ending(ctx context.Context, err error) error {
 	diverged, ok := errors.AsType[*event.Diverged](err)
 	if !ok {

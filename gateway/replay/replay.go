@@ -28,7 +28,7 @@ type Config struct {
 	Live     *flow.Live
 	Logger   *slog.Logger
 	Sizes    prometheus.Observer    // events per append
-	Problems *prometheus.CounterVec // by code; only of responses that had begun
+	Problems *prometheus.CounterVec // by code; only the errors that come after a response has begun
 }
 
 // Reader is the part of a node's own state with which replays are compared.
@@ -99,6 +99,7 @@ func (api *API) postReplay(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// Check that the caller may write. A credential can be limited to one epoch, which then replaces that of the header.
 	if prescribed, err := access.Of(c.Request.Context()).Write(c.Request.Context(), id); err != nil {
 		return err
 	} else if prescribed != nil {
@@ -270,6 +271,7 @@ func (r *replay) realign(ctx context.Context, why error) error {
 	if err := r.catchUp(ctx); err != nil {
 		return err
 	}
+	// Drop the ready events that the log has now. After an unknown outcome, they count as appended by this replay.
 	return r.align.Again(ctx, r.unknown)
 }
 

@@ -37,8 +37,8 @@ var LargeBodies = flow.NewBudget(LargeBodiesBytes)
 // LargeBodiesBytes is the size of that budget.
 const LargeBodiesBytes = 128 << 20
 
-// attachments limits the memory of bodies that are larger than a batch. They have their own budget, so that a
-// few photos on slow connections do not block normal appends.
+// attachments limits the memory of bodies that are larger than two batches of events, and so probably have a file. They have
+// their own budget, so that a few photos on slow connections do not block normal appends.
 var attachments = flow.NewBudget(attachmentsBytes)
 
 const (
@@ -62,8 +62,8 @@ func TakeRoom(ctx context.Context, size int) (free func(), err error) {
 
 var bodies = sync.Pool{New: func() any { return &Body{In: make([]byte, 0, 4<<10), Out: make([]byte, 0, 256)} }}
 
-// Free returns the buffers to the pool. Do not call it while anything may still read them. If a proposed
-// command failed, the buffers stay with it until the garbage collector frees them.
+// Free returns the buffers to the pool. Do not call it while anything may still read them. A command points into them, and can
+// still be in use after its proposal has failed. In that case, leave the buffers to the garbage collector.
 func (b *Body) Free() {
 	if cap(b.In) <= SmallBodyBytes {
 		b.In, b.Out = b.In[:0], b.Out[:0]
@@ -77,9 +77,9 @@ const MaxEventsBytes = event.MaxEventBytes + event.MaxBatchBytes
 // ReadEvents reads a body of JSON that may hold events.
 func ReadEvents(c *gin.Context) (*Body, error) { return readJSON(c, MaxEventsBytes) }
 
-// CheckBatch rejects events that are too large together. One of them can have the largest size of an event.
-// The others must fit into a batch. The events with which a host takes queued messages from its inbox are an exception,
-// because they have each message twice. Together, they may be as large as the largest event.
+// CheckBatch rejects events that are too large together. One of them can have the largest size of an event. The others must fit
+// into a batch. There is one exception: a host can take messages that were queued for the thread into its own run. These events
+// have each message twice, so together they may be as large as the largest event.
 func CheckBatch(events []event.Event) error {
 	sum, largest := 0, 0
 	for i := range events {
@@ -186,7 +186,7 @@ func (b *Body) read(c *gin.Context, limit int64) error {
 	if r.ContentLength > limit {
 		return &http.MaxBytesError{Limit: limit}
 	}
-	nextStepAt := stepBytes // the length of the body at which the deadlines move next
+	nextStepAt := stepBytes // the length of the body at which the client next gets more time
 	for {
 		if len(b.In) >= nextStepAt {
 			nextStepAt += stepBytes

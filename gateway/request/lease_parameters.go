@@ -11,7 +11,7 @@ import (
 
 // This file has what all requests about leases share: their limits, their idempotency key and their epoch.
 
-// Limits and defaults of a lease.
+// Limits and defaults of a lease. The takeover window is how long a run can be without a live lease before the cluster ends it.
 const (
 	DefaultLeaseMs = 15_000
 	MaxLeaseMs     = 600_000
@@ -21,7 +21,8 @@ const (
 )
 
 // LeaseKey returns the request's Idempotency-Key in the form that commands carry. Without the header it returns a new key,
-// so that the log can safely repeat the request if its outcome is unknown.
+// so that the log can safely repeat the request if its outcome is unknown. scope, such as "lease <run id>", is hashed with the
+// header, so that the same header gives different keys for different requests.
 func LeaseKey(c *gin.Context, scope string) (event.IdempotencyKey, error) {
 	key, has, err := Header(c.Request.Header, "Idempotency-Key")
 	if err != nil {

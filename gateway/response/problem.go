@@ -233,7 +233,7 @@ func find(err error) Problem {
 	switch {
 	// Several cases exclude an unknown outcome. The node can have sent a command twice: the outcome of the first attempt is unknown,
 	// and the second was refused, perhaps because the first had succeeded. Or the credential has ended while the command was on its
-	// way. The client must then get outcome_unknown from the list conditions, and no error that says that nothing was written.
+	// way. The client must then get outcome_unknown (see [conditions]), and no error that says that nothing was written.
 	case errors.As(err, &known) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		code, fields := known.Problem()
 		return NewProblem(code, known.Error(), fields)
@@ -243,6 +243,7 @@ func find(err error) Problem {
 		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // not the text of err, which has the bucket's URL
 	case errors.As(err, &splitBrain) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(CodeUnavailable, splitBrain.Error(), nil)
+	// The node has checked the events against an outdated state of the thread's approvals.
 	case errors.Is(err, event.ErrStaleReview) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(CodeUnavailable, event.ErrStaleReview.Error(), nil) // unavailable, so that clients retry
 	case errors.As(err, &membership):

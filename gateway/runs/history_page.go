@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// pageOf reads which page of a conversation's history a request wants. A page is counted in turns. Without the parameter
-// turns, the request wants all of them.
+// pageOf reads which page of a conversation's history a request wants. A page is counted in turns: a message of the user, and all
+// messages up to the next one. Without the parameter turns, Turns is 0, and the request wants all of them. before and from are
+// the nextCursor of an earlier page: the new page ends, or begins, where that one begins.
 func pageOf(q *request.Query) projection.PageQuery {
 	page := projection.PageQuery{Turns: q.Count("turns", 0, 1, maxMessages), Before: q.Text("before"), From: q.Text("from")}
 	if page.Turns == 0 && page.Before != "" {
@@ -18,7 +19,7 @@ func pageOf(q *request.Query) projection.PageQuery {
 	return page
 }
 
-// appendPage appends some turns of a history, and says how to get the older ones.
+// appendPage appends the turns that the request has selected (part) from a history, and says how to get the older ones.
 func (part selection) appendPage(dst []byte, transcript projection.Fold) ([]byte, error) {
 	page, err := projection.ListHistory(transcript).Page(part.page)
 	if err != nil {

@@ -20,7 +20,7 @@ type ChildReader interface {
 }
 
 // copyDeferred adds the deferred children of the failed run to the command that creates its retry. It leaves out a child that
-// somebody had cancelled before the failure.
+// somebody had cancelled before the failure. retry.Parent is the failed run.
 func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRun) error {
 	for q := (event.RunQuery{Caller: retry.Parent, Ascending: true, Limit: event.MaxRunLimit}); ; {
 		children, next, err := reader.Runs(ctx, q)
@@ -52,7 +52,7 @@ type Start struct {
 
 // ReadStart returns the Start of a run.
 func ReadStart(ctx context.Context, reader ChildReader, child event.RunID) (start Start, err error) {
-	page, err := reader.Records(ctx, child, 0, 1, 1)
+	page, err := reader.Records(ctx, child, 0, 1, 1) // only the first record, which is returned whatever its size
 	if err != nil || len(page.Records) == 0 {
 		return start, err
 	}
@@ -86,6 +86,7 @@ func addCopy(ctx context.Context, reader ChildReader, retry *event.CreateRun, ch
 	if err != nil {
 		return err
 	}
+	// The copy gets a thread of its own, whose id is derived from the retry and the original child. It is also the copy's run id.
 	thread := event.DeferredCopy(retry.Run, child.RunID).Thread(retry.Thread)
 	started, err := start.Event(&event.CreateRun{Run: event.RunID(thread), Thread: thread})
 	if err != nil {

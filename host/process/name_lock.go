@@ -27,9 +27,10 @@ type nameLock struct {
 	ended  chan struct{}
 }
 
-// lockName waits until no other host has the name.
+// lockName waits until no other host has the name, and locks it. A goroutine then keeps the lock until [nameLock.release].
 func lockName(ctx context.Context, cl *client.Client, prefix, name string, log *slog.Logger) (*nameLock, error) {
 	l := &nameLock{cl: cl, lock: event.LockName(prefix + "host:" + name), log: log, failed: make(chan error, 1), ended: make(chan struct{})}
+	// The loop needs no pause: an attempt itself waits for the holder, or retries while the cluster is unavailable.
 	for logged := ""; ; {
 		err := l.acquireOrReclaim(ctx)
 		if err == nil {

@@ -8,9 +8,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file translates ACP's tool_call and tool_call_update into the TOOL_CALL_* events of AG-UI. In ACP, any update can change the
-// name, the input and the output of a call. AG-UI wants START, ARGS, END and RESULT in this order. So the scribe sums up the updates
-// in a [call], and writes the input only when it seems complete. Updates that cause no other event are stored as RAW events.
+// This file translates ACP's tool_call and tool_call_update into the TOOL_CALL_* events of AG-UI. In ACP, any update can change
+// the name, the input and the output of a call. AG-UI wants START, ARGS, END and RESULT in this order. So the translator
+// ([Scribe]) sums up the updates in a [call], and writes the input only when it seems complete. Updates that cause no other event
+// are stored as RAW events. A turn is the agent's work on one prompt.
 
 // toolCall returns the events of a tool_call or a tool_call_update.
 func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
@@ -50,6 +51,7 @@ func (s *Scribe) begin(u update, raw json.RawMessage) []event.Event {
 		raw = withField(raw, "toolCallId", encode(c.id))
 	}
 	c.merge(u)
+	// s.waiting has the calls without a result. EndSpeech ends the open text or reasoning message.
 	s.calls[u.ToolCallID], s.waiting = c, append(s.waiting, c)
 	out := append(s.EndSpeech(), c.start(raw))
 	if finished(u.Status) {
@@ -112,7 +114,7 @@ func EndCall(id string) event.Event {
 }
 
 // end returns the last events of a call whose end the agent has reported. raw is that update, or nil if another event
-// contains it. A call that has outlived its turn has a result already, which is now corrected.
+// contains it. If the call's turn has ended first, the call has a provisional result already, which is now corrected.
 func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
 	var out []event.Event
 	if c.result == "" {
@@ -128,7 +130,7 @@ func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
 	// A call that the user has rejected counts as failed, unless the agent says that it has completed. Its result says that it was
 	// rejected, unless the agent has reported the failure with a text of its own.
 	failed := c.status == "failed" || c.consent == rejected && c.status != "completed"
-	content := c.output.text(!failed)
+	content := c.output.text(!failed) // without the diffs of a failed call, whose changes were not made
 	if failed && c.consent == rejected && (c.status != "failed" || len(content) == 0) {
 		content = []byte("The user rejected this call.")
 	}
@@ -147,7 +149,7 @@ func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
 	return event.Event{Raw: eventWithUpdate(raw, fields...)}
 }
 
-// resultID returns the message id of a call's result. The call then waits no longer.
+// resultID returns the message id of a call's result. The first time, it creates the id and removes the call from s.waiting.
 func (s *Scribe) resultID(c *call) string {
 	if c.result == "" {
 		c.result = s.nextID("TOOL")
@@ -156,7 +158,8 @@ func (s *Scribe) resultID(c *call) string {
 	return c.result
 }
 
-// Interrupt closes everything and adds a result to each call that has none.
+// Interrupt closes everything and adds a result to each call that has none. It lists the interrupted calls in s.cut, so that the
+// agent can be told about them after a restart.
 func (s *Scribe) Interrupt(reason string) []event.Event {
 	out := s.Close()
 	for _, c := range slices.Clone(s.waiting) {

@@ -11,7 +11,8 @@ import (
 // describedInput is how many characters of a call's input the agent is told after a restart.
 const describedInput = 2000
 
-// call is a tool call. An update of ACP carries only what has changed, so this is the sum of all its updates.
+// call is a tool call. An update of ACP carries only what has changed, so this is the sum of all its updates. A title is the
+// agent's description of the call for people, and can change. START and END are the call's TOOL_CALL_* events in the log.
 type call struct {
 	id string // in the log
 
@@ -24,7 +25,7 @@ type call struct {
 	open                    bool   // its START is in the run, and its END is not
 	loggedName, loggedInput string // as the log has them; the input is empty until it is written
 	result                  string // the message id of its result; empty while it has none
-	final                   bool   // the agent has reported its end; otherwise that report corrects the result
+	final                   bool   // the agent has reported its end. Until then, a result is only provisional
 }
 
 // consent is the user's decision on a call, as far as the agent has received it.
@@ -42,7 +43,8 @@ func (c *call) mayHaveRun() bool {
 	return c.consent == notAsked || c.consent == allowed || len(c.output.terminal) > 0
 }
 
-// awaitDecision records a permission request about the call. A call that was allowed before may have run already.
+// awaitDecision records a permission request about the call. A call that was allowed before stays allowed, because it may have
+// run already.
 func (c *call) awaitDecision() {
 	if c.consent != allowed {
 		c.consent = undecided
@@ -106,7 +108,7 @@ func (c *call) displayName() string {
 	return cmp.Or(c.firstTitle, c.kind, "tool")
 }
 
-// contains reports whether a text is a part of a string in some JSON.
+// contains reports whether a text is a part of a string in some JSON. It searches for the text with JSON's escapes.
 func contains(raw, text string) bool {
 	return strings.Contains(raw, string(body(encode(text))))
 }
@@ -117,6 +119,7 @@ func (c *call) describe() string {
 	if input != "{}" {
 		text = fmt.Sprintf("%s(%s)", text, truncate(input, describedInput))
 	}
+	// Add the title, unless the description has it already: as it is in the name, or escaped in the input.
 	if !strings.Contains(text, c.title) && !contains(text, c.title) {
 		text += fmt.Sprintf(" (%s)", truncate(c.title, describedInput))
 	}

@@ -19,7 +19,7 @@ type interrupt struct {
 	callID   string // as in the events of raisedBy; empty if it names no call
 	// repeats is the older interrupt with the same id that was still open, or nil. A decision on this interrupt closes both.
 	repeats *interrupt
-	closed  bool // its decision stays, or another interrupt has replaced it
+	closed  bool // a run that has not failed has resumed it, or it was replaced
 }
 
 // decision is an entry of "resume" in a run's input.
@@ -40,7 +40,7 @@ func (a decision) approves() bool {
 // interruptHistory has the interrupts and decisions of a thread at the start of the present run.
 type interruptHistory struct {
 	present   *Run
-	branch    map[*Run]bool
+	branch    map[*Run]bool         // the present run, the run that it follows in the conversation, and so on
 	ended     []*Run                // before the start, in order of creation
 	decisions map[*Run][]decision   // of these runs and of the present one, sorted by id
 	byID      map[string]*interrupt // the newest interrupt with each id
@@ -54,13 +54,15 @@ func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory
 		present: present, branch: present.branch(),
 		decisions: map[*Run][]decision{}, byID: map[string]*interrupt{}, recent: map[*Run]bool{},
 	}
+	// The present run has started at the time of its first event. Without an event, all that has happened counts as earlier.
 	start := event.Time(math.MaxInt64)
 	if err := log.Read(present, 0, func(r event.Record) bool { start = r.Time; return false }); err != nil {
 		return nil, err
 	}
 	at := slices.Index(runs, present)
 	for i, r := range runs {
-		// A newer run can be over before the start, if the present run was created without its RUN_STARTED.
+		// ended: r was over when the present run started. If the times are equal, the order of creation decides. Even a newer
+		// run can be over by then, if the present run was created without its RUN_STARTED.
 		ended := r.Status != event.StatusRunning && (r.EndedAt < start || r.EndedAt == start && i < at)
 		if i == at || i > at && !ended {
 			continue
@@ -80,6 +82,7 @@ func (h *interruptHistory) addRun(log Log, r *Run, ended bool) error {
 	if err != nil {
 		return err
 	}
+	// A decision closes its interrupt, unless its run has failed: then the interrupt is open again.
 	if !ended || !r.failed() {
 		for _, d := range decisions {
 			h.byID[d.id].close()
@@ -91,8 +94,10 @@ func (h *interruptHistory) addRun(log Log, r *Run, ended bool) error {
 	h.ended = append(h.ended, r)
 	h.decisions[r] = decisions
 	switch r.Status {
+	// A later interrupt cannot repeat one from before a completed run: see [readInterrupts].
 	case event.StatusCompleted:
 		clear(h.recent)
+	// This status means that r has ended with interrupts.
 	case event.StatusWaiting:
 		if err := readInterrupts(log, r, h.byID, h.recent); err != nil {
 			return err
@@ -189,21 +194,22 @@ func (h *interruptHistory) sameDecisions(r *Run) bool {
 
 // relevantInterrupts returns the interrupts that a run may have acted on: those that are open again, and those that the present
 // run resumes.
-func (h *interruptHistory) relevantInterrupts() (open []*interrupt) {
+func (h *interruptHistory) relevantInterrupts() (relevant []*interrupt) {
 	decisions := slices.Clone(h.decisions[h.present])
 	for _, r := range h.ended {
 		decisions = append(decisions, h.reopened(r)...)
 	}
 	for _, a := range decisions {
-		if !slices.Contains(open, a.interrupt) {
-			open = append(open, a.interrupt)
+		if !slices.Contains(relevant, a.interrupt) {
+			relevant = append(relevant, a.interrupt)
 		}
 	}
-	return open
+	return relevant
 }
 
-// runsSinceInterrupts returns the runs that have resumed one of [interruptHistory.relevantInterrupts], or that follow the run that
-// raised it. An agent can begin a tool without a decision.
+// runsSinceInterrupts returns the runs that may have acted on one of [interruptHistory.relevantInterrupts]: those that have
+// resumed it, and those that come later on the branch of such a run or of the run that raised it. The later ones count because an
+// agent can begin a tool without a decision. r.Follows is the run before r on its branch.
 func (h *interruptHistory) runsSinceInterrupts() (runs []*Run) {
 	since := map[*Run]bool{}
 	for _, in := range h.relevantInterrupts() {

@@ -10,8 +10,11 @@ import (
 // A retry decides from the step records of the failed runs which steps run again. This file parses the fields that this decision needs,
 // in addition to those of every [record].
 //
-// An outcome is a step's result or failure. A scope is the function that has called a step. A "cut" is the position to which a retry
-// from a chosen step goes back.
+// A step has a begin record, and then a record of its outcome: its result or failure. A scope is the function that has called a
+// step.
+//
+// A retry can go back to a chosen step. The "cut" is then that step's first begin record. The retry drops the records from there
+// on, and keeps only begin records, so that they count as attempts.
 
 // retryRecord is a step record of a failed run.
 type retryRecord struct {
@@ -20,18 +23,19 @@ type retryRecord struct {
 	time      event.Time
 	isRetry   bool  // it is a "retry" record: the step's function begins another attempt
 	optional  bool  // the agent need not call the step; see [event.RetriedRecord]
-	elapsedMs int64 // see [hostTimes]
+	elapsedMs int64 // the time since the host has entered the scope, or 0: see [hostTimes]
 
-	// These are positions in the [timeline], or 0. A cut before them reverts the change.
+	// When an earlier retry has made the record undone or optional, as positions in the [timeline], or 0. A later retry whose cut
+	// lies before such a position removes that mark again.
 	undoneAt, optionalAt int
 
 	// These are set for a begin record. seen is also set for the record of a cancel.
-	seen          int // how many results its caller had got, or -1 if it does not say
+	seen          int // how many outcomes the scope had got by then, or -1 if the record does not say
 	loss          raceLoss
 	afterThrow    bool // the function of its scope had thrown already
 	isWait        bool // the step waits until a time
 	mustNotRepeat bool // the step must not run again. Older hosts do not say that
-	behindCut     bool // it lies after a cut, so it only counts as an attempt
+	behindCut     bool // a retry has gone back before this record, so it only counts as an attempt
 
 	// These are set for the record of an outcome.
 	hasNullValue  bool      // its value is null

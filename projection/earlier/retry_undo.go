@@ -12,6 +12,10 @@ import (
 // For example, an agent calls "fetch", which succeeds. It calls "charge", which fails, then calls "log" and throws. The retry keeps
 // the result of "fetch", and undoes the failure of "charge". "log" becomes optional: the agent need not call it, because the retry may
 // take another path.
+//
+// A "position" is a record's place among the records of the failed runs. [never] comes after all of them, and stands for "no
+// failure". A "wait" is a sleep or a timeout. note.ByCause is false only for a retry that an older version has created, which
+// keeps that version's rules.
 
 // undoPlan marks the records of failed runs as undone or optional.
 type undoPlan struct {
@@ -20,10 +24,12 @@ type undoPlan struct {
 	report     undoReport
 }
 
-// undo marks the records of a scope whose function runs again. causes are the steps whose failures have ended that function. If the
-// step around the scope was cancelled, outerFailure is the position of the failure that may have caused that. Otherwise it is
-// never.position.
+// undo marks the records of a scope whose function runs again. causes are the steps whose failures have ended that function.
+//
+// A failure can cancel a step that runs in parallel, with the steps inside it. If s is the scope of a cancelled step,
+// outerFailure is the position of the failure that may have caused the cancel. Otherwise it is never.position.
 func (u *undoPlan) undo(s *scope, causes []*stepCall, outerFailure int) {
+	// progress says what the function did after each step's outcome. reruns has the steps that run again, and their first failure.
 	progress := progressOf(s, causes, u.note)
 	reruns := chooseReruns(s, progress, outerFailure)
 	u.report.addScope(s, reruns, u.note)
@@ -70,10 +76,14 @@ func (u *undoPlan) mustRestartWait(step *stepCall, reruns *reruns, progress *sco
 	if !u.note.ByCause || !step.isWait {
 		return false
 	}
+	// The time of the wait has passed. It starts again if that was after the first undone failure, unless the function is known
+	// to have acted on it.
 	if step.isElapsedWait() {
 		return step.ended.position > reruns.firstFailure.position && !progress.hasReactedTo(step)
 	}
-	onlyLackedHost := u.lackedHost && reruns.firstFailure == never // such a run keeps its open waits
+	// A wait that is still open, or has failed, starts again. But if the run only lacked a host, nothing has failed, and its open
+	// waits keep their times.
+	onlyLackedHost := u.lackedHost && reruns.firstFailure == never
 	return reruns.chosen[step] && step.result == nil && !onlyLackedHost
 }
 
@@ -84,7 +94,8 @@ func (c *stepCall) markOptional() {
 	}
 }
 
-// restartWait undoes the records of a wait. A value that has ended the wait before its time stays.
+// restartWait undoes the records of a wait, so that its time starts again. But if the wait has got a value, such as a message,
+// before its time was over, that result stays.
 func (c *stepCall) restartWait() {
 	for _, rec := range c.records {
 		hasValue := rec.kind == success && !rec.hasEmptyValue

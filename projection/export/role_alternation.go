@@ -11,8 +11,8 @@ import (
 // next user message. A conversation breaks these rules after a failed or stopped reply, for example. This file repairs it by
 // inserting "notes": short placeholder messages.
 //
-// The formats of Anthropic and Gemini join two user messages instead of adding a note. Anthropic gets no note after signed
-// thinking.
+// The formats of Anthropic and Gemini join two user messages instead of adding a note. Anthropic gets no note after thinking that
+// it has signed, because the signatures can cover the conversation without the note.
 
 const (
 	// openingNote is the first message if a conversation does not begin with the user.
@@ -31,7 +31,7 @@ func withMissingTurns(messages []json.RawMessage, note func(role, text string) j
 		role := roleOf(m)
 		switch {
 		case role == "system" || role == "developer":
-			role = last
+			role = last // such a message does not count for the order
 		case role != "user" && last == "":
 			out = append(out, note("user", openingNote))
 		case role == "user" && (last == "user" || last == "tool"):
@@ -61,13 +61,14 @@ func roleOf(m json.RawMessage) string {
 // the reasoning of the first one, a note of the user stands between them.
 func withJoinedReplies(messages []json.RawMessage) []json.RawMessage {
 	out, from := make([]json.RawMessage, 0, len(messages)), 0
+	// messages[from:i+1] become one message. The loop extends this range while the next reply can be joined without a loss.
 	for i, m := range messages {
-		goesOn := i+1 < len(messages) && roleOf(m) == "assistant" && roleOf(messages[i+1]) == "assistant"
-		if goesOn && isOnlyText(m) && !scan.IsArray(field(messages[i+1], "content")) {
+		nextIsReplyToo := i+1 < len(messages) && roleOf(m) == "assistant" && roleOf(messages[i+1]) == "assistant"
+		if nextIsReplyToo && isOnlyText(m) && !scan.IsArray(field(messages[i+1], "content")) {
 			continue
 		}
 		out, from = append(out, joined(messages[from:i+1])), i+1
-		if goesOn {
+		if nextIsReplyToo {
 			out = append(out, chatText("user", "[The user said nothing here.]"))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // This file adds up the tokens of each step, by model.
 
-// maxUsageBytes limits the JSON of one model's tokens.
+// maxUsageBytes is what the JSON of one model's tokens counts for in the size of a step: see size_limits.go.
 const maxUsageBytes = 1000
 
 // usageFields are the fields of AG-UI's usage that a tree shows.
@@ -23,9 +23,9 @@ type modelTokens struct {
 	counts          map[string]int64
 }
 
-// addTokens adds the tokens of an attempt, which are in the record's "usage". The records of older packages have tokens only in their
-// list "notes". That list also has the notes of the inner steps. So notes count only for the innermost step that has some, and
-// no token counts twice.
+// addTokens adds the tokens of an attempt. f has the fields of its step record, and the tokens are in "usage". Older client
+// libraries write tokens only into the list "notes", as objects with their own "usage". That list also has the notes of the inner
+// steps. So notes count only for the innermost step that has some, and no token counts twice.
 func (s *step) addTokens(f fields) {
 	hasUsageNote := false
 	notes := scan.Elements(f["notes"])
@@ -48,6 +48,7 @@ func (s *step) addTokens(f fields) {
 	}
 }
 
+// add adds one usage object to the sum of its model. To limit the size, it shortens names, and ignores models beyond maxModels.
 func (t *tokens) add(usage []byte) {
 	text := func(name string) string { return cut(textOf(scan.Member(usage, name)), 256) }
 	provider, model := text("provider"), text("model")
@@ -60,7 +61,7 @@ func (t *tokens) add(usage []byte) {
 	}
 	for _, name := range usageFields {
 		if value := scan.Member(usage, name); value != nil && !scan.IsNull(value) {
-			(*t)[at].counts[name] += fields{name: value}.number(name)
+			(*t)[at].counts[name] += fields{name: value}.number(name) // parsed like a number in a step record
 		}
 	}
 }

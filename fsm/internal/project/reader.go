@@ -28,8 +28,9 @@ func NewProjectionReader(s *state.State, cache *Cache, checkpointBytes int, writ
 }
 
 // Project computes a projection from a run's events before offset at, or from all events if at is nil. It returns the
-// projection's JSON and the number of the run's events in it. It first processes the earlier runs of the
-// scope. The cost depends on the events between the nearest checkpoint and at, not on the events before that.
+// projection's JSON and the number of the run's events in it. scope says which earlier runs it processes first: none, those of
+// the thread, or those of the run's branch. The cost depends on the events between the nearest checkpoint and at, not on the
+// events before that.
 func (rd *ProjectionReader) Project(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) ([]byte, event.Offset, error) {
 	fold, offset, err := rd.Fold(ctx, id, kind, at, scope)
 	if err != nil {
@@ -79,7 +80,8 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 		return nil, 0, err
 	}
 	defer closeAll(before)
-	runs := append(runsInHistory(before, ""), s)
+	runs := append(runsInHistory(before, ""), s) // "": it keeps no queued or skipped run as an exception
+	// A read that waits for the archive gives up its view of Badger meanwhile. The other reads then give up theirs, too.
 	state.PauseTogether(runs...)
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
 	return fold, to, err
@@ -88,6 +90,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 // foldRun processes one run's records before offset to, from the nearest checkpoint on. If this is far, it writes new
 // checkpoints.
 func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+	// Wait until the memory budget has room for the fold.
 	if err := reserveFold(ctx, kind, to, s); err != nil {
 		return nil, err
 	}

@@ -14,12 +14,13 @@ import (
 // lost. So the ordinal in a cursor also contains the number of the era, which changes with each restore. Ordinal.Era returns
 // that number, and Ordinal.Place the bare position. This file makes and checks such cursors.
 
-// ordinalOf returns the ordinal that cursors in a run have: see [event.Era].
+// ordinalOf returns the ordinal for cursors that point into r: its position, with the era in which it was created. r.SID.Index()
+// is the index of the Raft entry that created r. See [event.Era].
 func ordinalOf(s *state.State, r *stored.Run) event.Ordinal {
 	return r.Ordinal.In(s.Roster.Load().EraAt(r.SID.Index()))
 }
 
-// futureOrdinal is ordinalOf for a position that has no run yet.
+// futureOrdinal is ordinalOf for a position that has no run yet. It has the current era, which is that of the largest index.
 func futureOrdinal(s *state.State, position event.Ordinal) event.Ordinal {
 	return position.In(s.Roster.Load().EraAt(math.MaxUint64))
 }

@@ -19,8 +19,8 @@ import (
 // the tree to the live children, which are open or have a pending interrupt. A child can also become live after the stop: a run
 // resumes it, or its interrupt opens again. Then [reconcileCalls] goes up the tree, and checks whether an ancestor was stopped.
 
-// stopRun stops an open run, or closes the interrupts of an ended child. In both cases it stops what is below the run, unless
-// only an interrupt has expired.
+// stopRun stops an open run, or closes the interrupts of an ended child. In both cases it also stops the run's descendants. The
+// exception is an ended child whose interrupt has expired (StopExpiry): its descendants go on.
 func stopRun(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) error {
 	if !r.Ended() {
 		_, err := requestStop(tx, r, why, withinMs)
@@ -108,6 +108,7 @@ func newestChild(tx *transaction, call event.ThreadID, live []stored.StreamID) (
 func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work event.RunID) (bool, error) {
 	if child != nil {
 		caller, err := state.FindCaller(tx.state, child)
+		// Decide here if there is an error, if every call counts, or if the caller still exists. Otherwise use the order below.
 		if work == "" || caller != nil || err != nil {
 			return err == nil && (work == "" || caller.Work() == work), err
 		}
@@ -179,7 +180,8 @@ func callChanged(tx *transaction, thread event.ThreadID) {
 }
 
 // reconcileCalls runs at the end of each command, for the threads of [callChanged]. It records which children have pending
-// interrupts, stops the children that have a [pendingStop], and ends calls that cannot go on.
+// interrupts, and stops the children that have a [pendingStop]. It also cancels a call that has no result and no live child,
+// because nothing could end it later.
 func reconcileCalls(tx *transaction) error {
 	for len(tx.calls) > 0 {
 		call := tx.calls[0]
@@ -199,7 +201,7 @@ func reconcileCalls(tx *transaction) error {
 		}
 		tx.shrunkCalls = append(tx.shrunkCalls, call)
 	}
-	// Then check the calls that can have lost their last open run or pending interrupt.
+	// Then check the calls that can have lost their last open run or pending interrupt. tx.shrunkCalls lists them.
 	shrunk := tx.shrunkCalls
 	tx.shrunkCalls = nil
 	for _, call := range slices.Compact(shrunk) {
@@ -249,7 +251,8 @@ func markInterrupted(tx *transaction, call event.ThreadID) error {
 
 // pendingStop returns why a live child must stop: its time is over, or a run above it has been stopped.
 func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
-	if r.Ended() && r.Dispatch.Stop != event.StopNone { // an interrupt has opened again
+	// The child was stopped earlier. It is live only because one of its interrupts has opened again, so the same stop applies.
+	if r.Ended() && r.Dispatch.Stop != event.StopNone {
 		return r.Dispatch.Stop, nil
 	}
 	// Go up from caller to caller. A stop does not pass through a deferred child.
@@ -276,8 +279,9 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 	return overdue(tx, r), nil
 }
 
-// stopOfResumingRun returns the cancel or timeout that has reached the newest run after an interrupted child. It is the fallback if
-// the caller was deleted before the child's interrupt opened again, because then no other run records the stop.
+// stopOfResumingRun returns the cancel or timeout that has reached the newest run after an interrupted child. For example, a run
+// resumes the child's interrupt, and is stopped because the caller is cancelled. The caller is deleted. Then the resuming run
+// ends, and the interrupt opens again. Now only the resuming run still records the stop.
 func stopOfResumingRun(tx *transaction, interrupted *stored.Run) (why event.Stop, err error) {
 	if tx.level < event.LevelJobs || !interrupted.Ended() {
 		return event.StopNone, nil

@@ -14,6 +14,9 @@ import (
 //
 // The lessor is the loop on the leader that watches the time of leases, and proposes verdicts. "Lapsed" means expired. A
 // request that is repeated has the same idempotency key (c.Key). "The active overlay's copy" of a run comes from [writableRun].
+//
+// The "takeover window" is how long a run can be without a live lease before the cluster ends it as lost. "Closing events" end
+// the messages and tool calls that a run has left open.
 
 // acquireLease gives a run's lease to the holder that requests it. A steal succeeds even if another holder's lease is
 // live.
@@ -107,7 +110,8 @@ func nextEpoch(tx *transaction, r *stored.Run) event.Epoch {
 	return next
 }
 
-// leaseChanged adds a change of a run's lease to the state hash, and notifies the lessor and the run's watches.
+// leaseChanged adds a change of a run's lease to the state hash, and notifies the lessor and the run's watches. renewed says that
+// the time of the lease begins again.
 func leaseChanged(tx *transaction, r *stored.Run, renewed bool) {
 	runChanged(tx, r)
 	tx.touchRun(r)
@@ -241,11 +245,12 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 	if why != event.StopNone {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Stop = why })
 	}
-	// The run is queued in its thread, or is a deferred child that waits for its caller. No host has seen it, so it is skipped.
+	// The run is queued in its thread (Unheard), or is a deferred child that waits for its caller. No host has seen it, so it is
+	// skipped: it never gets its turn. NewestAsker is needed only for that turn.
 	if r.Dispatch.Unheard() || r.Dispatch.OrZero().Await.Caller {
 		d := *r.Dispatch
 		d.Turn, d.NewestAsker = event.TurnSkipped, stored.StreamID{}
-		r.SetDispatch(d) // OpenRuns does not learn this before the end, so the run never joins its limit
+		r.SetDispatch(d) // OpenRuns is not told, so the run never competes for a concurrency slot
 	} else {
 		leaseChanged(tx, r, false)
 	}
@@ -256,8 +261,8 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 			return nil, err
 		}
 	}
-	// The run still waits for something, because its closing events were too large to end it above. End the wait, so that the
-	// lessor ends the run.
+	// The run still waits for something (Deferred), because its closing events were too large to end it above. End the wait, so
+	// that the lessor ends the run.
 	if r.Dispatch.Deferred() && !r.Ended() {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{} })
 		leaseChanged(tx, r, false)
@@ -275,14 +280,15 @@ func enforceCancel(tx *transaction, c *event.EnforceCancel) (event.Result, error
 	return endByCluster(tx, r, event.StatusCancelled, c.MaxBytes)
 }
 
-// endByCluster writes the closing events and the terminal event. If they need more than maxBytes, it refuses the
-// verdict, because the verdict was made when less was open, and the size of one entry is limited.
+// endByCluster writes the closing events and the terminal event. The size of one entry is limited, so a verdict allows maxBytes
+// for them. If they need more, because the run has begun further messages or calls since then, the verdict is refused.
 func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes uint64) (event.Result, error) {
 	if r.ClosingBytes(status, tx.level) > maxBytes {
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	r = writableRun(tx, r)
 	first := r.Tail
+	// The walk checks each event against the grammar, and tracks what is still open.
 	walk := event.NewWalk(r.Progress(), event.Rules{})
 	closers, status := r.Closers(status, tx.level)
 	for _, e := range closers {

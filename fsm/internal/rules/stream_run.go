@@ -12,7 +12,8 @@ import (
 // closes. Its messages are bare events, or are "framed": each is wrapped in a record with a growing number. In this protocol, a run
 // is "closed" if it has ended. "The active overlay's copy" of a run comes from [writableRun].
 
-// openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease.
+// openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease. position is
+// that of the command in its log entry, and becomes part of a new run's internal id.
 func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event.Result, error) {
 	r, err := findRun(tx, c.Run)
 	switch {
@@ -107,6 +108,7 @@ func threadAndParentOf(c *event.OpenRunStream) (event.ThreadID, event.RunID) {
 
 // addRunStream stores a new run that has passed all checks. walk is the state of its grammar, or nil if it has no events.
 func addRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, walk *event.Walk) (event.Result, error) {
+	// planRun decides which hosts can claim the run, and what it waits for.
 	if err := planRun(tx, r, &event.CreateRun{Holder: c.Holder}, c.Messages.Events); err != nil {
 		return event.Result{}, err
 	}
@@ -140,6 +142,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	// p has what the run knows about the request's idempotent producer. It is nil if the request names none.
 	p, refusal, err := checkProducer(tx, &r.LogHead, c.Producer)
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
@@ -181,6 +184,7 @@ func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event
 	if refusal, err := checkInterruptRefs(tx, r, m.Events, nil); refusal != nil || err != nil {
 		return nil, refusal, err
 	}
+	// If the run has timed out, the host's terminal event is refused, and the cluster ends the run as failed.
 	if refusal, err := checkLateEnd(tx, r, walk); refusal != nil || err != nil {
 		return nil, refusal, err
 	}
@@ -256,8 +260,8 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *
 	if c.Seq != "" {
 		r.Framing.StreamSeq = c.Seq
 	}
-	// The writer closes without a terminal event. The run stays open, and its lease, held or expired, is released for another
-	// host. Any other request renews the lease.
+	// The writer closes without a terminal event. The run stays open, and its lease, held or expired (Placed), is released for
+	// another host. Any other request renews the lease.
 	if c.Close && !r.Ended() && r.Lease.Placed() {
 		if err := releaseRun(tx, r, nil); err != nil {
 			return event.Result{}, err

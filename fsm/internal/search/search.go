@@ -18,6 +18,9 @@ import (
 // A search goes through the runs, the newest first. For each run, the index says whether it can contain the words. Only such a
 // candidate is read. Its messages that contain the words are its matches. A match becomes a hit, unless it only repeats a message
 // of an earlier run (see repeated_messages.go).
+//
+// The index consists of catalogs, with one row for each run in them. This node has its own catalogs, and each pack of the archive
+// has one. A run "withdraws" a message if it removes it from transcripts, for example because a step runs again.
 
 // Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
 // run comes first. The page ends after [Settings.ScanTime] or after some requests to the archive, but never within a run for
@@ -35,6 +38,7 @@ func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Read
 	if s.words, err = words.Parse(q.Words); err != nil {
 		return event.SearchPage{}, fmt.Errorf("fsm: the query %w", err)
 	}
+	// s.pace limits the processor time of the search: its method step rests from time to time, also within a long text.
 	s.scan, s.lookup = f.newScan(f.throttle.begin()), index.NewQuery(s.words.Terms())
 	defer s.pace.end()
 	s.words.Pause = func() bool { return s.pace.step(ctx) == nil }
@@ -101,6 +105,7 @@ func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) erro
 		return err
 	}
 	if s.query.Tool != "" {
+		// A tally has the counts of a run, such as its calls of each tool. It is nil if the run was deleted or cannot be read.
 		if tally, _, err := s.tally(ctx, r); tally == nil || !tally.Called(s.query.Tool) {
 			return err
 		}
@@ -133,7 +138,7 @@ func (s *search) addHits(ctx context.Context, r *foundRun, at searchCursor) erro
 // mayMatch reports whether a run must be read: it is a candidate, or the index does not have its words. If withdrawals is true,
 // a run that has withdrawn a message must be read, too. The search for repeated messages needs that.
 func (s *search) mayMatch(ctx context.Context, r *foundRun, withdrawals bool) (may bool, err error) {
-	cat, i := r.cat, r.row
+	cat, i := r.cat, r.row // the catalog, and the run's row in it
 	// This node has no row for the run, or has dropped its words. If the run is archived, the catalog beside its pack has them.
 	// Without any catalog, the run must be read.
 	if cat == nil || cat.Row(i).Listing == index.InPack {
@@ -141,6 +146,7 @@ func (s *search) mayMatch(ctx context.Context, r *foundRun, withdrawals bool) (m
 			return err == nil, err
 		}
 	}
+	// Listed means that the catalog has the run's words.
 	if row := cat.Row(i); row.Listing != index.Listed || withdrawals && row.Withdraws {
 		return true, nil
 	}
@@ -190,7 +196,7 @@ func (s *search) matchesOf(ctx context.Context, r *foundRun) (*runMatches, error
 }
 
 func (s *search) match(ctx context.Context, read *state.RunRead) (*runMatches, error) {
-	reading := projection.NewReading(uint64(read.Run.Ordinal) + 1)
+	reading := projection.NewReading(uint64(read.Run.Ordinal) + 1) // the run's number in its thread, from 1
 	if err := feed(ctx, read, 0, s.pace, reading.Apply); err != nil {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ type runLookup struct {
 	*layers
 }
 
-// FindRun returns the run with that id. The error is event.ErrRunNotFound if it is proved that there is none,
-// event.ErrRunDeleted, or damage.
+// FindRun returns the run with that id. The error is event.ErrRunNotFound if there is certainly none, event.ErrRunDeleted, or
+// says that stored data is damaged.
 func (l *runLookup) FindRun(id event.RunID) (*stored.Run, error) {
 	n, err := l.FindName(id)
 	if err != nil {
@@ -65,6 +65,8 @@ func usedName(n stored.NameEntry) (stored.NameEntry, error) {
 	return n, nil
 }
 
+// fetchName reads the entry of an id from Badger, and caches it. Only Apply reads at once. A reader gets a [cacheMiss] with the
+// two functions for this, as from every [layers.fetch].
 func (l *runLookup) fetchName(id event.RunID, names stored.NameIndex) (stored.NameEntry, error) {
 	var n stored.NameEntry
 	err := l.fetch(func(txn *badger.Txn) (err error) {
@@ -108,6 +110,7 @@ func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[event.IDHash], error
 		return ids, nil
 	}
 	ids := new(stored.HashSet[event.IDHash])
+	// Badger has nothing of a run that was created in an overlay.
 	if l.flushedLog(r.SID) {
 		err := stored.ScanUsed(l.Latest.Txn, r.SID, ids)
 		if err != nil {

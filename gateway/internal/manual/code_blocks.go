@@ -33,7 +33,7 @@ func markupOf(language, code string) (string, error) {
 	switch {
 	case language == "mermaid":
 		return diagram(code)
-	case language == "" && strings.Contains(code, "──"):
+	case language == "" && strings.Contains(code, "──"): // a drawing of box characters, whose lines must not wrap
 		return sketch(code), nil
 	}
 	return listing(language, code), nil

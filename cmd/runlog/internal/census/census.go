@@ -20,6 +20,7 @@ func Take(ctx context.Context, cl *client.Client) (Census, error) {
 	if len(c.Responses) > 0 {
 		return c, nil
 	}
+	// Cluster is the call that retries. Once it succeeds, a server responds, so ask all of them again.
 	if _, err := cl.Cluster(ctx); err != nil {
 		return c, err
 	}

@@ -149,6 +149,7 @@ func (s *quickstartRun) stream(ctx context.Context) error {
 				return err
 			}
 		}
+		// The producer's sequence number makes it safe to repeat an append after the leader's death.
 		producer := event.Producer{ID: "quickstart", Seq: uint64(i)}
 		_, err := host.Append(ctx, event.Batch{Run: sample.RunID, Producer: &producer, Events: []event.Event{e}})
 		if err != nil {
@@ -174,7 +175,7 @@ func (s *quickstartRun) follow(ctx context.Context) (<-chan arrival, error) {
 	if err != nil {
 		return nil, err
 	}
-	started := false
+	started := false // the sample has its own RUN_STARTED, so the cluster must not write one
 	if _, err := cl.CreateRun(ctx, client.NewRun{RunID: sample.RunID, ThreadID: sample.ThreadID, Started: &started}); err != nil {
 		return nil, err
 	}

@@ -81,7 +81,7 @@ func (l Local) flags(dir string) (flags []string) {
 	for _, o := range l.Origins {
 		flags = append(flags, "--origins", o.String())
 	}
-	if _, missing := os.Stat(ArchiveIn(dir)); l.Archive != "" || missing == nil {
+	if _, statErr := os.Stat(ArchiveIn(dir)); l.Archive != "" || statErr == nil {
 		flags = append(flags, "--archive", cmp.Or(l.Archive, ArchiveIn(dir)))
 	}
 	if l.WarnIgnored {
@@ -98,7 +98,7 @@ func ArchiveIn(data string) string { return filepath.Join(data, "archive") }
 
 // claim locks the directory and chooses the ports. It creates nothing if other processes use the data or the ports.
 func (c *Cluster) claim(l Local) (err error) {
-	if _, missing := os.Stat(c.Dir); missing == nil {
+	if _, statErr := os.Stat(c.Dir); statErr == nil {
 		if c.lock, err = dirlock.Take(c.Dir, "a cluster"); err != nil {
 			return err
 		}
@@ -111,6 +111,7 @@ func (c *Cluster) claim(l Local) (err error) {
 	default:
 		err = keepRaft(c.Nodes)
 	}
+	// The directory did not exist. Locking creates it, so that comes only after the check of the ports.
 	if err == nil && c.lock == nil {
 		c.lock, err = dirlock.Take(c.Dir, "a cluster")
 	}
@@ -245,6 +246,7 @@ func samePorts(nodes []Node, raftPort int) error {
 	for i, n := range nodes {
 		_, port, _ := net.SplitHostPort(known[n.ID])
 		if was, err := strconv.Atoi(port); err == nil && known[n.ID] != n.Raft {
+			// Node i has the port --raft-port + i.
 			return fmt.Errorf("%s belongs to a cluster with --raft-port %d, not %d: use that port or another --data directory", filepath.Dir(n.Dir), was-i, raftPort)
 		}
 	}
