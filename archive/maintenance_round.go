@@ -11,15 +11,18 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// The archive is a bucket. It has packs, which are objects with the events of many ended runs, and the continuous backup. In the
+// backup, a base is a copy of the state, and a log object is a range of Raft entries. The backup keeps its two newest bases.
+//
 // A maintenance round is the leader's periodic work on the bucket. It compares a listing with the state, repairs damaged packs,
 // rewrites the packs that have deleted runs, writes a base, and deletes what is no longer needed.
 //
 // A deletion needs two rounds to leave the bucket. The first one rewrites the pack and writes a base without the content. The
 // second one writes another base, and deletes the old pack, the old base and the log objects between them.
 //
-// A base is a copy of the state in the backup, and a log object is a range of Raft entries. The backup keeps its two newest
-// bases. A pack is stale if one of its runs was deleted or changed (StaleSince), and retired once all its runs have left it
-// (RetiredAt, a log index). It is inherited if it is in the folder of the cluster from which this one was restored.
+// A pack is stale if one of its runs was deleted or changed (StaleSince), and retired once all its runs have left it (RetiredAt,
+// a log index). It is inherited if it is in the folder of the cluster from which this one was restored. Its tables and indexes
+// are further objects that are computed from it. An erasure is the removal of deleted content from the bucket.
 
 const (
 	// overdueRounds is the number of rounds after which a deletion is overdue. This happens after the archive was off or
@@ -31,7 +34,8 @@ const (
 	maxForgotten = 1000
 )
 
-// rounds does the maintenance rounds of a session. Its flags say which steps are due. A step that fails keeps its flag.
+// rounds does the maintenance rounds of a [session], which is the time in which one leader writes to the bucket. Its flags say
+// which steps are due. A step that fails keeps its flag.
 type rounds struct {
 	*session
 	next      time.Time // of the next round
@@ -58,8 +62,8 @@ func (r *rounds) run(ctx context.Context) {
 		}
 		err := r.work(ctx)
 		r.problems.record(ctx, jobRound, err)
-		if again := retry.After(err); err != nil {
-			pause(ctx, again, r.retryRound)
+		if retryAt := retry.After(err); err != nil {
+			pause(ctx, retryAt, r.retryRound)
 		}
 		// After an error, or if plan has asked for a second base, the loop works again without waiting. But only wait turns signals
 		// into flags. So it is also called if a signal is there, and then returns at once.
@@ -94,8 +98,9 @@ func (r *rounds) wait(ctx context.Context) {
 // work does the steps that are to be done. The steps of erasure need each other. They do not wait for the comparison, the
 // repair, or a pack that cannot be read now. So a problem with one object cannot delay them.
 func (r *rounds) work(ctx context.Context) error {
-	compared := stepIfDue(ctx, &r.compare, r.compareListing)
-	repaired := stepIfDue(ctx, &r.repair, r.repairDamaged)
+	compareErr := stepIfDue(ctx, &r.compare, r.compareListing)
+	repairErr := stepIfDue(ctx, &r.repair, r.repairDamaged)
+	// skip hides the error of a single pack that cannot be read, and keeps it in unread.first for the end.
 	var unread unreadPacks
 	if err := unread.skip(r.rewriteStale(ctx)); err != nil {
 		return err
@@ -103,12 +108,13 @@ func (r *rounds) work(ctx context.Context) error {
 	if err := stepIfDue(ctx, &r.base, r.writeBase); err != nil {
 		return err
 	}
-	erased := stepIfDue(ctx, &r.erase, r.eraseOld)
-	if erased == nil {
-		erased = r.erasures.serve(func() (uint64, error) { return r.eraseNow(ctx) })
+	eraseErr := stepIfDue(ctx, &r.erase, r.eraseOld)
+	if eraseErr == nil {
+		// serve calls the function only if an operator waits for an immediate erasure.
+		eraseErr = r.erasures.serve(func() (uint64, error) { return r.eraseNow(ctx) })
 	}
 	// The inherited packs are copied in any case. The first error in this order is reported.
-	return cmp.Or(erased, r.copyInherited(ctx, r.interrupted), unread.first, compared, repaired)
+	return cmp.Or(eraseErr, r.copyInherited(ctx, r.interrupted), unread.first, compareErr, repairErr)
 }
 
 // interrupted reports whether other work waits. Copying the packs of an earlier cluster can take days, so it gives way.
@@ -133,8 +139,9 @@ func stepIfDue(ctx context.Context, wanted *bool, do func(context.Context) error
 // last rewrite of a pack and entries after the base. That object could not be deleted with the older ones, and so the old pack
 // would stay for one more round.
 func (r *rounds) writeBase(ctx context.Context) error {
+	// The wait is short. The base is written even if the log objects are still behind.
 	r.awaitBackup(ctx)
-	if err := r.mayWrite(ctx); err != nil {
+	if err := r.mayWrite(ctx); err != nil { // this node may no longer lead, or no longer own the folder
 		return err
 	}
 	r.erase = true
@@ -164,14 +171,15 @@ func (r *rounds) eraseOld(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stale, unerased := r.eraseInDamaged(ctx, stale, erased)
+	// A damaged pack cannot be rewritten, so it is handled separately. An error there must not stop the rest of this step.
+	stale, damagedErr := r.eraseInDamaged(ctx, stale, erased)
 	if err := r.forgetErasures(ctx, stale, erased); err != nil {
 		return err
 	}
 	r.plan()
 	// Prune has waited for a base that was being written. So old uploads belong to leaders that have died.
 	r.dropUnfinished(ctx, time.Now().Add(-abandonedAfter))
-	return unerased
+	return damagedErr
 }
 
 // dropUnfinished removes the uploads that began before a time and have not finished.

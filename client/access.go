@@ -17,7 +17,7 @@ type Access struct {
 	Servers []string `json:"servers"` // URLs of the nodes
 	CA      string   `json:"ca"`      // the CAs (certificate authorities) of the cluster in PEM form
 	Key     string   `json:"key"`     // the program's key
-	Ticket  string   `json:"ticket"`  // instead of a key
+	Ticket  string   `json:"ticket"`  // instead of a key: a short-lived credential with a part of a key's permissions
 }
 
 // ReadAccess reads an access file. A file that contains only a key or a ticket is also accepted.

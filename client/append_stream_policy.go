@@ -24,7 +24,8 @@ const (
 	minAppendsForStream = 8
 	// maxStreamed is the size limit for events in a stream. Larger ones would delay the others.
 	maxStreamed = 64 << 10
-	// maxInFlight limits the appends in a stream without a response. Further ones become single requests.
+	// maxInFlight limits the appends in a stream without a response. Further ones become single requests. It is below the 1000
+	// waiting lines at which a node stops reading a stream.
 	maxInFlight = 900
 	// streamIdle is how long a stream stays open without appends.
 	streamIdle = 2 * time.Second
@@ -45,7 +46,7 @@ type appendStreams struct {
 	mu         sync.Mutex
 	opening    bool
 	notBefore  time.Time
-	singleTime time.Duration // the time of the last single append, or of the quickest one while a stream opens
+	singleTime time.Duration // the latency of the last single append, or of the quickest one while opening is set
 }
 
 func newAppendStreams(s *servers) *appendStreams {
@@ -129,15 +130,15 @@ func (l *appendStreams) attempt(ctx context.Context, b *event.Batch, timeout tim
 	if !ok {
 		return nil, nil
 	}
-	w := st.send(fields)
-	if w == nil {
+	pending := st.send(fields)
+	if pending == nil {
 		return nil, nil
 	}
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
-	case <-w.done:
-		return w.outcome()
+	case <-pending.done:
+		return pending.outcome()
 	case <-ctx.Done():
 		return nil, &failure{err: context.Cause(ctx), ambiguous: true}
 	case <-timer.C:
@@ -179,7 +180,8 @@ func streamLine(b *event.Batch) ([]byte, bool) {
 	if err != nil {
 		return nil, false
 	}
-	// Drop the braces around the fields. The stream adds the opening brace with the id, and the events follow here.
+	// Drop the braces around the fields. The stream adds the opening brace with the id, and the events follow here. The capacity
+	// has a comma for each event, and 16 bytes for the fixed text around them.
 	out := append(make([]byte, 0, len(head)+size+len(b.Events)+16), head[1:len(head)-1]...)
 	out = append(out, `,"events":`...)
 	return append(append(out, batchBody(b.Events)...), "}\n"...), true

@@ -42,7 +42,7 @@ type ClusterNode struct {
 	StateHash string `json:"stateHash,omitempty"`
 	// Version names the node's build, for people. It is empty if the node did not respond.
 	Version string `json:"version,omitempty"`
-	// HoldsLevel: the node keeps the cluster at its level.
+	// HoldsLevel says that the node runs with --hold-level, and so keeps the cluster's level from rising.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Instance is a random id that the node gets at each start. It is empty if the node did not say it.
 	Instance string `json:"instance,omitempty"`
@@ -86,10 +86,10 @@ func (c *operator) AddNode(ctx context.Context, n NewNode) (Cluster, error) {
 	if err != nil {
 		return Cluster{}, err
 	}
-	a, err := c.do(ctx, &call{method: http.MethodPost, path: "/v1/cluster/nodes", body: body, repeatable: true, timeout: membershipTimeout})
+	resp, err := c.do(ctx, &call{method: http.MethodPost, path: "/v1/cluster/nodes", body: body, repeatable: true, timeout: membershipTimeout})
 	var cl Cluster
 	if err == nil {
-		err = json.Unmarshal(a.body, &cl)
+		err = json.Unmarshal(resp.body, &cl)
 	}
 	if err != nil {
 		return Cluster{}, fmt.Errorf("add node %s: %w", n.ID, err)
@@ -120,20 +120,20 @@ func (c *operator) Backup(ctx context.Context) (io.ReadCloser, error) {
 	var cause error
 	start := c.current.Load()
 	for n := range c.all {
-		at := c.next(start, n)
-		req, err := c.request(ctx, at, &call{method: http.MethodGet, path: "/v1/backup", header: http.Header{"Accept": {"application/octet-stream"}}})
+		server := c.next(start, n) // an index in c.all
+		req, err := c.request(ctx, server, &call{method: http.MethodGet, path: "/v1/backup", header: http.Header{"Accept": {"application/octet-stream"}}})
 		if err != nil {
 			return nil, err
 		}
 		resp, err := c.http.Do(req)
 		if err != nil {
-			cause = mostInformative(cause, c.withProxy(at, err))
+			cause = mostInformative(cause, c.withProxy(server, err))
 			continue
 		}
 		if hasType(resp, "application/octet-stream") {
 			return resp.Body, nil
 		}
-		cause = mostInformative(cause, c.withProxy(at, readProblem(resp)))
+		cause = mostInformative(cause, c.withProxy(server, readProblem(resp)))
 		resp.Body.Close()
 	}
 	return nil, fmt.Errorf("backup: %w: %w", ErrUnavailable, cause)

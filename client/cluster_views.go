@@ -23,12 +23,13 @@ func (c *operator) ClusterViews(ctx context.Context) []ClusterView {
 		view := &views[i]
 		view.Server = server.String()
 		requests.Go(func() {
-			a, f := c.try(ctx, uint32(i), &call{method: http.MethodGet, path: "/v1/cluster", repeatable: true}, c.attempt)
-			if f != nil {
-				view.Err = c.withProxy(uint32(i), f.err)
+			// try makes one attempt at server i, with c.attempt as its timeout.
+			resp, failed := c.try(ctx, uint32(i), &call{method: http.MethodGet, path: "/v1/cluster", repeatable: true}, c.attempt)
+			if failed != nil {
+				view.Err = c.withProxy(uint32(i), failed.err) // names the HTTP proxy, if one may be the cause
 				return
 			}
-			view.Err = json.Unmarshal(a.body, &view.Cluster)
+			view.Err = json.Unmarshal(resp.body, &view.Cluster)
 		})
 	}
 	requests.Wait()

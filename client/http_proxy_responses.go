@@ -17,7 +17,8 @@ import (
 // The file also decides when a call stops retrying after proxy responses, and which redirects the client follows.
 
 // expectedFields has the field names by which a route's successful response is recognised. The response contains one of
-// them, in every version of runlog. Other routes may respond with any object.
+// them, in every version of runlog. A route with an empty list never responds with an object (see withoutContent). Routes that
+// are not listed may respond with any object.
 var expectedFields = map[string][]string{
 	"access": {`"open"`}, "agents": {`"paused"`}, "agents/*": {`"agent"`}, "cancels": {`"runs"`}, "changes": {`"tail"`},
 	"claims": {`"runs"`}, "cluster": {`"nodes"`}, "interrupts": {`"interrupts"`}, "leases": {`"runs"`}, "locks/*": {`"epoch"`},
@@ -101,7 +102,7 @@ const (
 	// wrongAddressAfter is for how long a client that has never reached runlog retries after proxy responses. A deploy of
 	// a proxy is shorter.
 	wrongAddressAfter = 3 * time.Second
-	// smallBody is a size that no proxy limits. Its 413 is then a fault like any other.
+	// smallBody is a size of requests that no proxy limits. A 413 for such a request does not count as "too large".
 	smallBody = 4096
 )
 
@@ -124,6 +125,7 @@ func (ps *proxyResponseStreak) final(s *servers, err error, maybeApplied bool, s
 	if ps.count++; ps.count == 1 {
 		ps.since, ps.maybeApplied = time.Now(), maybeApplied
 	}
+	// s.retry is the time for all attempts of a call. If it is short, decide after two thirds of it, before it runs out.
 	wrongAddress := !s.reached.Load() && time.Since(ps.since) >= min(wrongAddressAfter, s.retry*2/3)
 	return ps.count >= len(s.all) && (isOverLimit(p, size) || wrongAddress)
 }

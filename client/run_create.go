@@ -56,7 +56,7 @@ type NewRun struct {
 	// together with Holder.
 	KeepWaiting bool           `json:"keepWaiting,omitempty"`
 	Priority    event.Priority `json:"priority,omitempty"`
-	// Retries is as in [Takeover]. It matters only if the run exists.
+	// Retries says that Holder can continue the retry of a failed run: see [Takeover]. It matters only if the run exists.
 	Retries bool `json:"retries,omitempty"`
 	// IdempotencyKey identifies the request. A later CreateRun with the same key does not create another run.
 	// If it is empty, CreateRun uses a random key, so that its own retries are safe.
@@ -90,8 +90,9 @@ type CreatedRun struct {
 	event.Run
 	// Created is false if the run already existed.
 	Created bool  `json:"created"`
-	Token   Token `json:"-"`
-	// SkippedMs is as in [ClaimedRun]. It is set only if the call has acquired the lease.
+	Token   Token `json:"-"` // lets a read on any node see this write
+	// SkippedMs is how far tests have moved the clock of a test node, as in [ClaimedRun]. It is set only if the call has acquired
+	// the lease.
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
 	// PassedRunIDs is set by [Client.ForceRetry]. It has the runs of the thread that came after the failed one, and that the
 	// retry has skipped. The retry does not get their messages, so send them again.
@@ -121,6 +122,7 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	if n.Holder != "" {
 		ctx = urgent.With(ctx)
 	}
+	// Add the headers of the caller's trace.
 	if c.inject != nil {
 		c.inject(ctx, header)
 	}
@@ -128,7 +130,7 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 	if err != nil {
 		return CreatedRun{}, fmt.Errorf("create run: %w", err)
 	}
-	a, err := c.do(ctx, &call{
+	resp, err := c.do(ctx, &call{
 		method:     http.MethodPost,
 		path:       "/v1/runs",
 		header:     header,
@@ -140,10 +142,10 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 		return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
 	}
 	var run CreatedRun
-	if err := decode(a, &run); err != nil {
+	if err := decode(resp, &run); err != nil {
 		return CreatedRun{}, fmt.Errorf("create run %s: %w", n.RunID, err)
 	}
-	run.Token = Token(a.header.Get(tokenHeader))
+	run.Token = Token(resp.header.Get(tokenHeader))
 	return run, nil
 }
 
@@ -161,19 +163,19 @@ func (c *Client) patchRun(ctx context.Context, id event.RunID, fields any) (even
 	if err != nil {
 		return event.Run{}, fmt.Errorf("patch run %s: %w", id, err)
 	}
-	a, err := c.do(ctx, &call{method: http.MethodPatch, path: runPath(id, ""), body: body})
+	resp, err := c.do(ctx, &call{method: http.MethodPatch, path: runPath(id, ""), body: body})
 	if err != nil {
 		return event.Run{}, fmt.Errorf("patch run %s: %w", id, err)
 	}
 	var run event.Run
-	if err := decode(a, &run); err != nil {
+	if err := decode(resp, &run); err != nil {
 		return event.Run{}, fmt.Errorf("patch run %s: %w", id, err)
 	}
 	return run, nil
 }
 
-// DeleteRun deletes an ended run. Its id stays in use until it is forgotten. Refusals: [event.ErrRunActive],
-// [event.ErrRunNotFound], [event.ErrRunDeleted].
+// DeleteRun deletes an ended run. No new run can get its id, unless the cluster's retention frees such ids (ForgetAfterMs).
+// Refusals: [event.ErrRunActive], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *Client) DeleteRun(ctx context.Context, id event.RunID) error {
 	_, err := c.do(ctx, &call{method: http.MethodDelete, path: runPath(id, ""), repeatable: true})
 	if errors.Is(err, event.ErrRunDeleted) && errors.Is(err, ErrOutcomeUnknown) {

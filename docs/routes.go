@@ -19,6 +19,7 @@ var Routes = sync.OnceValue(func() string {
 		panic(err) // the document is part of the binary, and a test reads it
 	}
 	routes := api.routes()
+	// Many routes have the same parameters. shared finds these rows, so that the page prints each of them once, at its end.
 	var shared SharedRows
 	for _, r := range routes {
 		shared.Add("`"+r.title+"`", r.parameters)
@@ -155,6 +156,8 @@ func (d *document) describe(op route, shared *SharedRows) string {
 	return text
 }
 
+// text returns the description of a body or a response as Markdown, and then a table of fields for each content type. [Text]
+// escapes plain text for Markdown.
 func (m message) text() string {
 	line, tables := Text(m.Description), ""
 	for _, contentType := range slices.Sorted(maps.Keys(m.Content)) {
@@ -216,6 +219,7 @@ func (s *schema) members(prefix string) (rows [][]string) {
 	return rows
 }
 
+// name returns the table cell with the name of a parameter or a field.
 func name(text string, required bool) string {
 	if required {
 		return "`" + text + "` (required)"

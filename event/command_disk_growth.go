@@ -16,6 +16,7 @@ func Grows(encoded []byte) bool {
 	if info == nil || !info.grows {
 		return false
 	}
+	// finishes is nil for a kind of command that never ends a run or a stream.
 	if info.finishes == nil || Size(encoded) > maxFinalCommandBytes {
 		return true
 	}
@@ -23,7 +24,8 @@ func Grows(encoded []byte) bool {
 	return err != nil || !info.finishes(c)
 }
 
-// The functions below report whether a command is the last one of its run or stream. The table of kinds names them.
+// The functions below report whether a command is the last one of its run or stream. An append without events or messages
+// counts, too: it adds none. The table of kinds (command_kinds.go) has these functions in its field finishes.
 
 func lastAppend(c Command) bool      { return ends(c.(*Append).Events) }
 func lastRunMessages(c Command) bool { return ends(c.(*AppendRunStream).Messages.Events) }

@@ -28,7 +28,7 @@ const (
 // LeaseState is the state of a run's lease.
 type LeaseState string
 
-// The states of a lease.
+// The states of a lease. "lapsed" means that it has expired, and "released" that its holder has given it up.
 const (
 	LeaseStateHeld     LeaseState = "held"
 	LeaseStateLapsed   LeaseState = "lapsed"
@@ -100,17 +100,18 @@ type Run struct {
 	Agent   AgentName `json:"agent,omitempty"`
 	StartAt Time      `json:"startAt,omitempty"`
 	Limit   *Limit    `json:"limit,omitempty"`
+	// Job has the settings that the run passes on to its children and retries, such as its priority.
 	Job
 	// Wait is set if the run was created for a host to execute, and has no host now.
 	Wait *Wait `json:"wait,omitempty"`
-	// Skipped says that the run has ended before its turn. It is no part of a history. It was cancelled, or TakenBy is the
-	// run that has taken its messages, or it is a deferred child that was not needed.
+	// Skipped says that the run has ended while it was queued, and is no part of a history. There are three causes: it was
+	// cancelled, another run (TakenBy) has taken its messages, or it is a deferred child that was not needed.
 	Skipped bool  `json:"skipped,omitempty"`
 	TakenBy RunID `json:"takenBy,omitempty"`
 	// CallerRunID is the run that has called this one.
 	CallerRunID RunID `json:"callerRunId,omitempty"`
-	// DeferOn is set for a deferred child: it runs if its caller ends with one of these statuses. CallerStatus is set when
-	// the caller has ended.
+	// DeferOn is set for a deferred child, which waits for the end of its caller. It runs only if the caller ends with one of
+	// these statuses. CallerStatus is set when the caller has ended.
 	DeferOn      StatusSet `json:"deferOn,omitempty"`
 	CallerStatus Status    `json:"callerStatus,omitempty"`
 	// TimeoutMs is the time that the run or its call may take. TimeoutAt is set when that time has begun.
@@ -124,7 +125,7 @@ type Run struct {
 	// EndWaits has the statuses with which the end of this open run starts a deferred child. Before such an end, its host should
 	// wait up to [DefaultCancelWithinMs] for work that is still running.
 	EndWaits StatusSet `json:"endWaits,omitempty"`
-	// Forced says that the run is a retry that was requested with force.
+	// Forced says that the run is a retry with force: it was accepted although later work may have undone the failed run's steps.
 	Forced bool `json:"forced,omitempty"`
 	// RetryOf is the failed run that this one continues. FirstRunID is the run with which the chain of retries began. A host
 	// takes the input, the history and the keys of steps from that run.

@@ -2,7 +2,8 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
-// PatchThread merges a JSON merge patch (RFC 7396) into the metadata of a thread. The metadata ends with the thread's last run.
+// PatchThread merges a JSON merge patch (RFC 7396) into the metadata of a thread. The metadata is kept only as long as the
+// thread has a run.
 type PatchThread struct {
 	Thread ThreadID
 	Patch  []byte

@@ -24,10 +24,10 @@ type ThreadView struct {
 	Interrupts []Interrupt
 	NextCursor string // of older runs; empty on the last page
 	Metadata   json.RawMessage
-	// NamedAt has the ids of the interrupts whose calls the transcript at Cursor cannot name, because runs have overlapped. The
-	// transcript up to the given run can.
+	// The tool call of an interrupt is usually looked up in the transcript at Cursor. If runs have overlapped, it may not be
+	// there. NamedAt then maps the interrupt's id to a run: the transcript up to that run has the call.
 	NamedAt map[string]RunID
-	// Resumed has the indexes of the interrupts that an open run has resolved.
+	// Resumed has the indexes in Interrupts of those that an open run has resumed.
 	Resumed []int
 }
 
@@ -37,7 +37,7 @@ type ThreadFilter struct {
 	Agent        AgentName // of its newest run
 	Metadata     Labels    // of the thread itself
 	Since, Until *Time     // only threads whose last activity was at Since or later, and before Until
-	// OnlyFailedChildren is that of [RunQuery], for the newest run.
+	// OnlyFailedChildren leaves out a thread whose newest run is a child of another run, unless that child has failed or is lost.
 	OnlyFailedChildren bool
 	// NoChildren leaves out the threads of all children, also of deferred and failed ones.
 	NoChildren bool

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 )
 
+// A node normally ignores the query parameters and body fields that it does not know, and lists them in the response header
+// Runlog-Ignored. With "Prefer: handling=strict", it rejects the request instead. This file connects both to the routes.
+
 // nameChecked wraps a handler, so that it first checks for query parameters and body fields that the route does not know
 // (see package names). Streams check in their own handlers, because one pattern covers them and their control routes.
 func nameChecked(r *route, handler request.Handler) request.Handler {
@@ -33,7 +36,7 @@ func confirmStrict(c *gin.Context) {
 	}
 }
 
-// reportIgnored counts a request whose response lists unknown names.
+// reportIgnored counts a request whose response lists unknown names. After a success, it also calls [Config.OnIgnored].
 func (g *Gateway) reportIgnored(c *gin.Context, route string) {
 	ignored := c.Writer.Header()[names.Header]
 	if ignored == nil {

@@ -32,7 +32,8 @@ func (l runList) through(id event.RunID) runList { return l[:l.index(id)+1] }
 // after returns the runs that follow id, which must be in the list.
 func (l runList) after(id event.RunID) runList { return l[l.index(id)+1:] }
 
-// firstOfAgent returns the first run that is not bookkeeping of the host.
+// firstOfAgent returns the first run that is the agent's work. It skips the runs that the host has written for its own needs or
+// for finished background work: see [isBookkeeping].
 func (l runList) firstOfAgent() (event.Run, bool) {
 	for _, run := range l {
 		if !isBookkeeping(run) {
@@ -45,6 +46,7 @@ func (l runList) firstOfAgent() (event.Run, bool) {
 // runsBack returns the newest runs of a thread, oldest first. It goes back until stop returns true, and leaves that run out.
 func runsBack(ctx context.Context, c *client.Client, thread event.ThreadID, stop func(event.Run) bool) (runList, error) {
 	var runs []event.Run
+	// Only the runs are needed, so the pages have no messages. One page usually has all recent runs.
 	none := 0
 	for q := (client.ThreadQuery{Limit: 4 * recentRuns, Messages: &none, Read: linearizable}); ; {
 		page, err := c.Thread(ctx, thread, q)

@@ -6,7 +6,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file remembers when each tenant was last served, so that tenants get hosts in turn.
+// The tenants of an agent get hosts in turn. Among tenants with equally many runs on hosts, the one that was served longest ago
+// comes first. This file records when each tenant was last served. A ready run is one that waits only for a host, and a turn is
+// one run that gets a host. Each agent numbers its turns from 1.
 
 // recentTurns is for how many turns an agent remembers a tenant without ready runs. A tenant that is not remembered counts as
 // served just before those turns. If it counted as never served, a steady flow of new tenants would starve the known ones.
@@ -15,11 +17,11 @@ const recentTurns = 64
 // idleAgents is how many agents without ready runs are remembered at least.
 const idleAgents = 1024
 
-// turns knows when each agent has last served a tenant. A turn is one run that gets a host. It changes no tree: see
-// [readyRuns.rerank].
+// turns knows when each agent has last served a tenant. It only keeps the numbers. After a change, the caller must move the
+// tenant in the queue with [readyRuns.rerank].
 type turns struct {
 	agents  map[event.AgentName]*agentTurns
-	sweepAt int // the size at which idle agents are forgotten
+	sweepAt int // the number of agents at which those without ready runs are forgotten
 }
 
 // agentTurns has the turns of one agent.
@@ -29,7 +31,8 @@ type agentTurns struct {
 	waiting map[string]waitingTenant
 }
 
-// waitingTenant is a tenant with ready runs. It keeps its turn while its limits are full.
+// waitingTenant is a tenant with ready runs: how many it has, and the turn at which it was last served. That turn is kept however
+// old it gets. So a tenant whose runs are held back by concurrency limits does not lose its position.
 type waitingTenant struct {
 	runs   int
 	served int64
@@ -40,6 +43,7 @@ func (ts *turns) of(agent event.AgentName) *agentTurns {
 	if ts.agents[agent] == nil {
 		if len(ts.agents) >= ts.sweepAt {
 			maps.DeleteFunc(ts.agents, func(_ event.AgentName, t *agentTurns) bool { return len(t.waiting) == 0 })
+			// The map must more than double before the next sweep, so that sweeps stay cheap on average.
 			ts.sweepAt = idleAgents + 2*len(ts.agents)
 		}
 		ts.agents[agent] = &agentTurns{waiting: make(map[string]waitingTenant)}
@@ -47,7 +51,7 @@ func (ts *turns) of(agent event.AgentName) *agentTurns {
 	return ts.agents[agent]
 }
 
-// lastOf returns the turn at which a tenant counts as served.
+// lastOf returns the turn at which a tenant counts as served. A tenant with a lower number comes first.
 func (t *agentTurns) lastOf(tenant string) int64 {
 	if w, waits := t.waiting[tenant]; waits {
 		return w.served

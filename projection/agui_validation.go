@@ -7,9 +7,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file checks the fields that the folds read. Strict runs contain only what the published client accepts. In
-// lenient runs and in old logs, a field of the wrong form counts as absent. If an event then does not say what it is
-// about, it is ignored.
+// This file checks the form of the event fields that the folds read. A run with the strict grammar has only events that AG-UI's
+// published client accepts. But lenient runs and old logs can have a field of the wrong form, such as a number as messageId.
+// Such a field counts as absent. If the event then does not say what it is about, the folds ignore it.
 
 // Sets of string fields, with one bit for each [field].
 const (
@@ -22,7 +22,7 @@ const (
 	encryptedStrings = 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue | 1<<fSubagent
 	subagentStrings  = 1<<fSubagent | 1<<fName | 1<<fDescription | 1<<fParentSubagent | 1<<fParentToolCall | 1<<fParentMessageID
 
-	// requiredStrings contains the strings without which an event has no meaning.
+	// requiredStrings are the fields that say what an event is about. If one is there but is no string, the event is ignored.
 	requiredStrings = 1<<fMessageID | 1<<fToolCallID | 1<<fDelta | 1<<fStepName | 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue
 )
 

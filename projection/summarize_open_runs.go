@@ -9,11 +9,13 @@ import "slices"
 // countStableParts returns how many of the oldest parts a summary may cover, because no older open run can change them. A part is
 // about one turn of the chat: see [ShortConversation.splitIntoTurns].
 func (s ShortConversation) countStableParts(parts [][]*message) int {
-	open, later := s.firstOpen()
+	openNumber, later := s.firstOpen()
+	// No run is open, or only the newest one. So no older run can add anything.
 	if len(later) == 0 {
 		return len(parts)
 	}
-	sinceOpen := map[uint64]bool{open: true}
+	// sinceOpen has the numbers of the open run and of all later ones. The summary ends before their first message.
+	sinceOpen := map[uint64]bool{openNumber: true}
 	for _, r := range later {
 		sinceOpen[r.Number] = true
 	}
@@ -24,13 +26,15 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 	lacksResult := func(c *call) bool { return withoutResult[keyOf(c.id)] }
 	for i, part := range parts {
 		for at, m := range part {
-			run := s.fullTranscript.ids.runOf(keyOf(m.id))
+			runNumber := s.fullTranscript.ids.runOf(keyOf(m.id))
 			switch {
 			case m.isSummary: // it belongs to no turn
-			case sinceOpen[run] && at == 0 && run != open:
-				return max(0, i-1) // the open run has no message yet, and will continue the part before
-			case sinceOpen[run]:
+			// A later run begins this part. So the open run has no message yet, and will continue the part before.
+			case sinceOpen[runNumber] && at == 0 && runNumber != openNumber:
+				return max(0, i-1)
+			case sinceOpen[runNumber]:
 				return i
+			// An older message has a call without a result, or is the unsuccessful result of a call that an interrupt names.
 			case slices.ContainsFunc(m.calls, lacksResult), m.isUnsuccessful() && hasInterrupt[keyOf(m.toolCallID)]:
 				return i // the open run may approve this tool call, and give it a result
 			}
@@ -39,10 +43,11 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 	return len(parts)
 }
 
-// firstOpen returns the number of the first run that is open or queued, and the runs of the branch after it.
+// firstOpen returns the first run that is open or queued, as its number in the thread, and the runs of the branch after it.
 func (s ShortConversation) firstOpen() (number uint64, later []ThreadRun) {
 	for i, r := range s.runs {
 		switch {
+		// Queued runs are not in s.runs. s.queued is the number of the oldest one, or 0.
 		case s.queued != 0 && s.queued < r.Number:
 			return s.queued, s.runs[i:]
 		case !r.Ended:

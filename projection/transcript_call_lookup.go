@@ -30,7 +30,8 @@ func CallOfEvent(transcript Fold, id string) Call {
 func CallWithID(transcript Fold, id string) Call {
 	t := transcript.(*transcriptFold)
 	c := Call{ID: id, OriginalID: id}
-	// t.ids.reused has each original id that was used several times, with the unique ids of its uses.
+	// Find the original id. t.ids.reused has each original id that was used several times, with the unique ids of its uses. The
+	// first use keeps the original id, so it needs no change here.
 	for key, uses := range t.ids.reused { // in any order: an id is given only once
 		if key.space == callIDs && key.id != id && slices.Contains(uses, id) {
 			c.OriginalID = key.id
@@ -38,8 +39,10 @@ func CallWithID(transcript Fold, id string) Call {
 	}
 	c.Reused = t.ids.latest(callIDs, c.OriginalID) != id
 	if ref, ok := t.conv.calls[id]; ok {
+		// keyOf and scan.Text decode JSON strings.
 		c.Known, c.Name, c.Arguments = true, keyOf(ref.call.name), string(scan.Text(ref.call.args))
 	}
+	// Find the call's newest result, from the last message backward.
 	for e := t.conv.tail; e != nil; e = e.prev {
 		if e.msg.role == roleTool && keyOf(e.msg.toolCallID) == id {
 			c.Answered = !e.msg.meta.isTrue("denied") // a denial does not tell what a tool has done after a later approval

@@ -25,7 +25,7 @@ import (
 //	secure      uint8     0: unknown, 1: no, 2: yes. See [stored.BackupInfo.Secure]
 //	body sum    uint64    xxHash64 of everything after the header
 //	header sum  uint64    xxHash64 of the header before this field
-//	then, compressed with zstd, for each entry that the state includes:
+//	then, compressed with zstd, for each entry that was applied to the state:
 //	  skipped   uvarint   entries of Raft itself before this one
 //	  term      uvarint
 //	  length    uvarint   0: the entry changed the members
@@ -135,13 +135,14 @@ func (e *logEncoder) encode(to io.WriterAt, h logHeader, log Log) (int64, error)
 	body, sum := io.NewOffsetWriter(to, int64(logHeaderBytes)), xxhash.New()
 	e.out.Reset(io.MultiWriter(body, sum))
 	e.z.Reset(e.out)
-	next, head := h.first, make([]byte, 0, 3*binary.MaxVarintLen64)
+	// prefix is the buffer for the three numbers before the data of each entry.
+	next, prefix := h.first, make([]byte, 0, 3*binary.MaxVarintLen64)
 	err := log.Read(h.first, h.last, func(entry applied.Entry) error {
-		head = binary.AppendUvarint(head[:0], entry.Index-next)
-		head = binary.AppendUvarint(head, entry.Term)
-		head = binary.AppendUvarint(head, uint64(len(entry.Data)))
+		prefix = binary.AppendUvarint(prefix[:0], entry.Index-next)
+		prefix = binary.AppendUvarint(prefix, entry.Term)
+		prefix = binary.AppendUvarint(prefix, uint64(len(entry.Data)))
 		next, h.term = entry.Index+1, entry.Term
-		if _, err := e.z.Write(head); err != nil {
+		if _, err := e.z.Write(prefix); err != nil {
 			return err
 		}
 		_, err := e.z.Write(entry.Data)

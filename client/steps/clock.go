@@ -15,24 +15,30 @@ const (
 	maxSkew = 2 * time.Second
 )
 
-// clock is the time of the waits of one execution. It is the wall clock of the host, but does not follow its jumps. It also
-// converts the times of other hosts and of the cluster, so that no wrong clock ends a wait early.
+// clock is the time by which a host measures the waits of a run, such as sleeps, while it has that run. A wait can begin on one
+// host and end on another, and no wrong clock may end it early. So clock converts between four times:
 //
-// The cluster has two times. Released runs wake by the time of the log. Interrupts expire by the cluster's clock, which is the
-// time of day that a majority of the nodes has reached. A skip is a jump of the time that a test makes on a temporary node.
+//   - The wall clock is this machine's time of day. Somebody can set it.
+//   - "This clock" begins at the wall clock, but does not follow its jumps.
+//   - The time of the log is the one that the leader gives to commands. The cluster wakes released runs by it.
+//   - The cluster's clock is the time of day that a majority of the nodes has reached. Interrupts expire by it.
+//
+// The claim, with which the host gets the run, tells how far the last two are ahead. A skip is a jump of the time that a test
+// makes on a temporary node.
 type clock struct {
 	began         time.Time     // with the monotonic clock
 	logAhead      event.Time    // the log's time is at least this far ahead of this clock
 	ahead         time.Duration // how far the cluster's clock is ahead
-	stamp         *clockStamp   // nil without a claim, or from an older node
+	stamp         *clockStamp   // for this host's records. nil without a claim, or from an older node
 	skipped       *atomic.Int64 // how many milliseconds skips have moved this clock. nil unless the node is temporary
 	skippedBefore int64         // the skips that logAhead and ahead include
 }
 
-// clockStamp relates the time in a record to the time of the log. Its JSON is stored.
+// clockStamp goes into a step record that has a time. It relates the clock of the writing host to the time of the log, so that
+// a later host can convert that time: see [clock.stored]. Its JSON is stored.
 type clockStamp struct {
 	Skew  event.Time `json:"skew"`  // the log's time was at most this far ahead of the host
-	Leaps event.Time `json:"leaps"` // how far the log's time had jumped in all, between the terms of leaders
+	Leaps event.Time `json:"leaps"` // the total by which the log's time had moved while no leader measured it
 }
 
 // newClock returns the clock for a run. claimed can be nil.
@@ -88,6 +94,8 @@ func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
 	if until == 0 || stamp == nil || c.stamp == nil {
 		return until
 	}
+	// Add the most that the writer was behind the log, and subtract the least that this host is behind. So an error of the
+	// estimates can only make the wait longer.
 	shift := stamp.Skew - c.logAhead
 	// A negative shift makes the wait shorter. But the log's time may have jumped ahead since the record (Leaps has grown),
 	// and then less time has passed than it says. So take back the shift by up to that jump.
@@ -97,7 +105,7 @@ func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
 	return max(until+shift, 1)
 }
 
-// toLog converts a time to that of the log, and fromLog converts it back.
+// toLog converts a time of this clock to that of the log, and fromLog converts it back. Neither returns 0, which means no time.
 func (c clock) toLog(t event.Time) event.Time   { return max(t+c.logAhead, 1) }
 func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
 

@@ -26,7 +26,8 @@ type runWriter struct {
 	cleanupCtx context.Context // for the requests that clean up after the work has stopped
 	lock       fifoLock        // of the appends
 
-	// startRecords has the records of steps that have begun without waiting for an append. They go first in the next one.
+	// A start record says that an attempt of a step has begun. Most steps do not wait until it is stored. startRecords buffers
+	// these records, and they go first in the next append.
 	startRecords startRecordBuffer
 }
 
@@ -41,7 +42,7 @@ func newRunWriter(ctx context.Context, h heldRun, stop context.CancelCauseFunc) 
 	return w
 }
 
-// close stops the work, and waits for an append of start records.
+// close stops the work, and waits for an append of start records that is in progress. It drops those that are still buffered.
 func (w *runWriter) close() {
 	w.stop(nil)
 	defer w.lock.acquire()()
@@ -95,6 +96,7 @@ func (w *runWriter) send(events []event.Event) error {
 	unsettled := false // the handle has the events, and their outcome is unknown
 	err := w.retry(func(ctx context.Context) (err error) {
 		if unsettled {
+			// A new Append could store the events twice. Settle finds out whether they are stored, and sends them only if not.
 			err = w.handle.Settle(ctx)
 		} else {
 			_, err = w.handle.Append(ctx, events...)
@@ -139,6 +141,7 @@ func (w *runWriter) retry(call func(context.Context) error) error {
 
 // isTransient reports whether the same call can succeed later.
 func isTransient(err error) bool {
+	// ErrCallInDoubt also counts as an unknown outcome, but a proxy rejects that request for good.
 	if isRefusal(err) || errors.Is(err, client.ErrCallInDoubt) {
 		return false
 	}
@@ -176,6 +179,7 @@ func checkSize(events []event.Event) error {
 			limit = event.MaxResultBytes
 		}
 		if len(e.Raw) > limit {
+			// The error names MaxEventBytes for a result, too. Its higher limit only leaves room for the ids beside the content.
 			return &event.TooLarge{What: "bytes in one event", Limit: event.MaxEventBytes}
 		}
 		total, largest = total+len(e.Raw), max(largest, len(e.Raw))
@@ -190,7 +194,8 @@ func checkSize(events []event.Event) error {
 	return nil
 }
 
-// takesRuns reports whether the events are those with which an inbox takes queued runs. They have each input twice.
+// takesRuns reports whether the events are those of an inbox, with which an open run takes the messages of the runs that are
+// queued behind it. These events have each input twice.
 func takesRuns(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool {
 		e.Header.Type = event.TypeRaw // event.Takes checks the type in the header, which nothing has filled in

@@ -143,6 +143,7 @@ func (o *output) failed() error {
 
 // run parses the command line, runs the command and returns the exit code.
 func run(ctx context.Context, args []string, t *cli.Terminal) int {
+	// screen says that the output goes to a terminal. Control characters in it are then escaped, because events can have any.
 	out, screen := &output{to: t.Out}, t.Screen || cli.IsScreen(t.Out)
 	if screen {
 		out.to = cli.EscapeForScreen(t.Out)
@@ -207,7 +208,7 @@ func reportCommandError(ctx context.Context, t *cli.Terminal, err error) int {
 
 func newParser(cl *commandLine, options ...kong.Option) *kong.Kong {
 	return kong.Must(cl, append(options,
-		cli.Trimming(),
+		cli.Trimming(), // removes white space around the values of flags, such as ids and addresses
 		kong.Name("runlog"),
 		kong.Vars{"version": versionLine()},
 		kong.Description("A replicated log for runs of AI agents. It gives them durable execution: text, tool calls and state of a run are kept even if its process crashes."),

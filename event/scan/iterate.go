@@ -1,14 +1,14 @@
 package scan
 
-// Object iterates over the fields of an object, in order. Repeated names are included.
+// Object iterates over the fields of a JSON object, in order, without decoding them. Repeated names are included.
 type Object struct {
-	Broken bool // after the last field: the text is no complete object
+	Broken bool // once Next has returned false: the text is no complete object
 
 	b []byte
 	i int
 }
 
-// Fields starts an iteration over the fields of raw. If raw is not an object, there are no fields.
+// Members starts an iteration over the fields of raw. If raw is not an object, there are no fields.
 func Members(raw []byte) Object {
 	i := SkipSpace(raw, 0)
 	if i >= len(raw) || raw[i] != '{' {
@@ -52,7 +52,7 @@ func (o *Object) stop() (name, value []byte, ok bool) {
 
 // Array iterates over the elements of an array.
 type Array struct {
-	Broken bool // after the last element: the text is no complete array
+	Broken bool // once Next has returned false: the text is no complete array
 
 	b []byte
 	i int
@@ -87,7 +87,7 @@ func (a *Array) Next() (value []byte, ok bool) {
 	return a.b[i:end], true
 }
 
-// Field returns the value of an object's field, or nil. If the name appears more than once, it is the last value.
+// Member returns the value of an object's field, or nil. If the name appears more than once, it is the last value.
 func Member(object []byte, name string) (value []byte) {
 	fields := Members(object)
 	for n, v, ok := fields.Next(); ok; n, v, ok = fields.Next() {

@@ -12,7 +12,7 @@ import (
 
 // The archive is a bucket with packs, which are objects with many ended runs, and with the continuous backup: bases, which are
 // copies of the state, and log objects. The leader writes an "owner token" to it, by which it notices if another cluster uses the
-// same folder.
+// same folder. A fork is a stream that begins with the records of another run or stream, and still reads them after its deletion.
 
 // Archive is the replicated state of the archive: its setting, its counts, the owner tokens, and the deletions whose content it can
 // still have. The packs and the pointers to them have keys of their own. Its size is limited. Its slices are never changed in
@@ -24,7 +24,7 @@ type Archive struct {
 	TakeOver bool
 	// SetAt is the log index of the last [event.SetArchive].
 	SetAt uint64
-	// Used says that the archive was enabled at some time. Before that, no other command reads or changes this state.
+	// Used says that the archive was enabled at some time. Before that, deletions and patches do not change this state.
 	Used bool
 
 	Runs       uint64 // that are in a pack and are not deleted
@@ -60,8 +60,8 @@ func NewArchive() *Archive { return &Archive{KeepLocalMs: event.DefaultKeepLocal
 // Knows reports whether a leader of this cluster has committed the owner token.
 func (a *Archive) Knows(token string) bool { return slices.Contains(a.tokens, token) }
 
-// Claim adds an owner token. found is the token that is in the bucket now. If there are too many tokens, Claim forgets the oldest
-// other one.
+// Claim adds an owner token that the leader is about to write. If there are too many tokens, it forgets the oldest, but never
+// found, the token that is in the bucket now. The write can fail, and the cluster must then still know found as its own.
 func (a *Archive) Claim(token, found string) {
 	a.tokens = append(slices.Clone(a.tokens), token)
 	if len(a.tokens) > maxTokens {
@@ -177,6 +177,7 @@ func decodeArchive(b []byte) (*Archive, error) {
 	for _, n := range a.counts() {
 		*n = d.Uvarint()
 	}
+	// The argument of Count is the least number of bytes that one element has.
 	for range d.Count(1) {
 		a.tokens = append(a.tokens, d.Text())
 	}

@@ -19,7 +19,7 @@ import (
 // a stream that reads its first records from another log, even after that log was deleted.
 type integrityChecker struct {
 	txn    *badger.Txn
-	packer *packer
+	packer *packer // decompresses segments
 	// read is called with the number of bytes that were read. Its error ends the check.
 	read func(bytes int) error
 
@@ -50,6 +50,7 @@ func (st *Store) Prove(read func(bytes int) error) (Report, error) {
 				return err
 			}
 		}
+		// The feed of changes is a log, too, but its head is in the Meta.
 		if err := p.log(&LogHead{SID: ChangesID, Tail: mt.Changes.Tail, Chain: mt.Changes.Chain}, mt.Changes.First); err != nil {
 			return fmt.Errorf("stream of changes: %w", err)
 		}
@@ -97,7 +98,7 @@ func (p *integrityChecker) each(kind byte, f func(key, value []byte) error) erro
 		if len(keys) < checkedAtOnce {
 			return nil
 		}
-		from = append(keys[len(keys)-1], 0)
+		from = append(keys[len(keys)-1], 0) // the smallest key after the last one
 	}
 }
 
@@ -106,7 +107,8 @@ func (p *integrityChecker) pair(key, value []byte) error {
 	switch {
 	case key[0] == KeyName:
 		p.names.add(FingerprintOf(event.RunID(key[1:])))
-	// The longer keys of this kind are the positions in a thread, which p.thread checks.
+	// A thread's head has the kind and a fingerprint of 16 bytes as its key. The longer keys of this kind are the positions of
+	// its runs, which p.thread checks.
 	case key[0] == keyThreadHead && len(key) == 17:
 		p.threads.add(Fingerprint(key[1:]))
 		return p.thread(Fingerprint(key[1:]), value)
@@ -119,6 +121,7 @@ func (p *integrityChecker) pair(key, value []byte) error {
 		}
 	case key[0] == KeyHead:
 		return p.run(LogOfKey(key))
+	// A pointer says in which pack of the archive a run is.
 	case key[0] == KeyPointer:
 		return p.pointer(LogOfKey(key), value)
 	case key[0] == keyPack:
@@ -131,7 +134,7 @@ func (p *integrityChecker) pair(key, value []byte) error {
 	return nil
 }
 
-// run checks a run's records, its used ids and its producers.
+// run checks a run's records, the ids of messages and tool calls that it has used, and its producers.
 func (p *integrityChecker) run(sid StreamID) error {
 	r, err := GetRun(p.txn, sid)
 	if err != nil {
@@ -245,13 +248,15 @@ func (p *integrityChecker) orphan(sid StreamID) error {
 	return err
 }
 
-// chain checks that the segments with records [from, to) continue each other, and returns the last one.
+// chain checks that the segments with records [from, to) continue each other, and returns the last one. Each segment has the
+// value of the chain before and after its records.
 func (p *integrityChecker) chain(sid StreamID, from, to event.Offset) (last segment, err error) {
 	err = eachSegment(context.Background(), p.txn, p.packer, sid, from, to, func(s segment) error {
 		if last.count > 0 && (s.first != last.end() || s.before != last.after) {
 			return fmt.Errorf("%w: the segment at %d does not continue the chain", ErrDamaged, s.first)
 		}
 		last = s
+		// Walk through the records only to find out whether they can be read.
 		if err := s.each(s.first, func(event.Record) bool { return true }); err != nil {
 			return err
 		}

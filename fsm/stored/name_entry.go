@@ -46,7 +46,8 @@ type NameEntry struct {
 	SID     StreamID
 	Deleted bool
 	Purged  bool // deleted by retention
-	// DeletedAt is 0 unless the run was deleted while the cluster was forgetting ids.
+	// DeletedAt is set only if the cluster's retention had ForgetAfterMs at the deletion. That setting frees the id of a deleted
+	// run after some time.
 	DeletedAt event.Time
 }
 
@@ -55,8 +56,10 @@ func (n NameEntry) Gone() event.Refusal { return &event.RunDeleted{Purged: n.Pur
 
 // encodeName returns the stored form.
 //
-// Layout: sid, 16 bytes; u8: 0 in use, 1 deleted, 2 purged by retention; the time of the deletion varint, only if the
-// cluster was forgetting ids then. The run's position in its thread is then: purged flag; tail and that time, u64 each.
+// Layout: sid, 16 bytes; u8: 0 in use, 1 deleted, 2 purged by retention; DeletedAt varint, only if it is not 0.
+//
+// With a DeletedAt, another key has that time, too: the run's position in its thread. Its value is then: purged flag; tail and
+// that time, u64 each.
 func encodeName(n NameEntry) []byte {
 	var e Encoder
 	e.Raw(n.SID[:])
@@ -87,9 +90,9 @@ func DecodeName(value []byte) (n NameEntry, err error) {
 // namePurged is stored instead of a name's flag when retention deleted its run.
 const namePurged = 2
 
-// FindName reads what a run's name stands for. The entry is zero if x proves that the name is not in use.
-func FindName(txn *badger.Txn, id event.RunID, x NameIndex) (NameEntry, error) {
-	value, found, err := x.lookUp(txn, NameKey(id))
+// FindName reads what a run's name stands for. The entry is zero if the index proves that the name is not in use.
+func FindName(txn *badger.Txn, id event.RunID, index NameIndex) (NameEntry, error) {
+	value, found, err := index.lookUp(txn, NameKey(id))
 	if !found {
 		return NameEntry{}, err
 	}

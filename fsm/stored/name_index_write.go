@@ -13,15 +13,19 @@ import (
 // This file builds the B-tree of a [NameIndex] when the store is opened, and updates it after each flush. An update writes
 // copies of the changed pages, because readers still use the old ones.
 //
-// The index proves that the id of a run or a thread is not in use. Its leaves, at height 0, have "ranges": each describes some
-// neighbouring keys by their number, the sum of their hashes, and a Bloom filter. The entries of higher pages refer to pages.
+// After some kinds of damage, Badger says "not found" for a key that it should have. The index detects that for the ids of runs
+// and of threads, and so proves that an id is not in use. Each of these two kinds of names has its own tree.
+//
+// The leaves, at height 0, have "ranges". Each describes some neighbouring keys of Badger by their number, the sum of their
+// hashes, and a Bloom filter. A range has at most NameIndex.keys keys. The entries of higher pages refer to pages.
 
 // loaded adds all names in txn to the empty index x, and returns the result. It compares them with the numbers and sums in mt.
 func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 	var runs, threads nameChecksum
 	w := treeWriter{pages: x.pages}
 	for i, kind := range nameKinds {
-		// The ranges begin half full. The first function gets each key, and the second each finished range.
+		// divide reads the keys of this kind and groups them into ranges, which begin half full. The first function gets each
+		// key, and the second each finished range. After its first byte, a key has a run's id or a thread's fingerprint.
 		boundsOfKind(kind).divide(txn, x.keys/2, func(key []byte) {
 			if kind == KeyName {
 				runs.add(FingerprintOf(string(key[1:])))
@@ -40,8 +44,9 @@ func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 	return x, w.err
 }
 
-// After returns the index of the view that a flush of o has produced. x must be the newest index. It can be used until the
-// next call, which overwrites its pages. After that its lookups can fail, but give no wrong result.
+// After returns the index for the keys that Badger has after the flush of o. written is a transaction that sees them. x must be
+// the newest index. Readers can go on using x until the next call of After, which overwrites the pages that this call replaces.
+// From then on, lookups in x can fail, but give no wrong result.
 func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 	x.pages.recycle()
 	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, keys: x.keys}
@@ -147,7 +152,7 @@ func (u *treeUpdate) changePage(ref pageRef, bounds keyBounds) (height byte, ent
 	if page, u.err = u.pages.read(ref); u.err != nil {
 		return 0, nil
 	}
-	u.pages.replaced = append(u.pages.replaced, ref.slot)
+	u.pages.replaced = append(u.pages.replaced, ref.slot) // the next call of After frees it
 	// The capacity is an estimate from the size of the first entry, which begins at byte 1.
 	entries = make([]pageEntry, 0, len(page)/page.entryAt(1).size()+2)
 	page.each(bounds, func(body []byte, b keyBounds) bool {
@@ -164,7 +169,8 @@ func (u *treeUpdate) changePage(ref pageRef, bounds keyBounds) (height byte, ent
 	return page.height(), entries
 }
 
-// changeRange returns the ranges that replace r. If its filter is full, they are read from Badger.
+// changeRange applies the changes within b to r, and returns the ranges that replace r. That is none if r has become empty. If
+// its filter is full, the new ranges are built from the keys in Badger.
 func (u *treeUpdate) changeRange(r nameRange, b keyBounds) (entries []pageEntry) {
 	for ; u.concerns(b); u.changes = u.changes[1:] {
 		if c := u.changes[0]; c.added {
@@ -183,7 +189,8 @@ func (u *treeUpdate) changeRange(r nameRange, b keyBounds) (entries []pageEntry)
 	// The filter is full. Read the range's keys again, split them into new ranges, and check them against the old count and
 	// sum.
 	var got rangeSum
-	parts := max(1, (r.keys+u.keys/4)/(u.keys/2)) // each is about half full
+	parts := max(1, (r.keys+u.keys/4)/(u.keys/2)) // r.keys divided by half a range, rounded to the nearest number
+	// The keys are spread evenly over the parts, so each new range is about half full.
 	b.divide(u.txn, (r.keys+parts-1)/parts, func(key []byte) { got.add(xxhash.Sum64(key)) }, func(e pageEntry) { entries = append(entries, e) })
 	u.err = cmp.Or(u.err, r.compare(got, b))
 	return entries

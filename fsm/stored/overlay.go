@@ -11,6 +11,10 @@ const keyOverhead = 48
 // write it to Badger, and begins a new one. Apply changes the active overlay under the machine's lock. A frozen one is never
 // changed again.
 //
+// A [StreamID] is the internal id of a run or of a plain stream, and a "log" is the records of either. A fork is a stream that
+// reads its first records from another log, even after that was deleted. Labels are the fields of metadata by which an index
+// finds runs.
+//
 // The methods that record a change also estimate its size with [Overlay.Grow], which decides when the next flush is due. The plain
 // numbers in these calls are rough sizes in bytes.
 type Overlay struct {
@@ -51,10 +55,11 @@ type Overlay struct {
 
 	Bytes int // estimated size of the transaction that writes it
 	Keys  int
-	// continued is the number of logs that have records in this overlay and before it. It raises the overlay's limits.
+	// continued is the number of logs that have records in this overlay and before it. A flush writes several keys for each,
+	// however few records it has. So with many such logs, the overlay may grow larger before its cut: see overlay_limits.go.
 	continued int
 
-	Written *View // of the store right after this was written to it
+	Written *View // a read transaction that sees Badger right after the flush of this overlay
 }
 
 // change says which of a run's own keys an overlay has to write.
@@ -120,7 +125,7 @@ func (o *Overlay) Grow(size int) {
 // Dirty reports whether there is anything to write; the applied index alone counts too.
 func (o *Overlay) Dirty(flushed uint64) bool { return o.Meta.Index > flushed }
 
-// SetName records what a run's name stands for.
+// SetName records what a run's name stands for. For a deleted run it sets DeletedAt, if the cluster frees such ids later.
 func (o *Overlay) SetName(id event.RunID, n NameEntry) {
 	if _, ok := o.Names[id]; !ok {
 		o.Grow(len(id) + 24)
@@ -142,7 +147,7 @@ func (o *Overlay) SetRun(r *Run) {
 // DropRun removes a deleted run. It stores nil, so that readers do not look in older overlays or in Badger. kept says that
 // forks still read its records.
 func (o *Overlay) DropRun(r *Run, kept bool) {
-	o.Relabel(r)
+	o.Relabel(r) // so that the flush removes the run from the index of labels
 	o.Mark(r.SID, changeDeleted, 256)
 	o.Runs[r.SID] = nil
 	o.Doomed[r.SID] = deletedRun{r.Thread, r.Parent, r.Status, kept, EndedKey(r)}

@@ -13,9 +13,12 @@ import (
 // Subscription is a subscription of the Durable Streams protocol. It watches streams, which it names or selects by a pattern. When one
 // has new messages, a "wake" notifies the consumer, and lasts until the consumer is done or its lease expires.
 //
-// It is kept completely in memory. It is changed under the machine's lock, and encoded for storage at each change.
+// SID is its internal id, under which its links are stored. Base is the scheme and host with which its callback URLs begin.
+// Deadline is measured in [Meta.Uptime], the milliseconds in which the cluster has had a leader, so no wrong clock affects it.
+//
+// It is kept completely in memory. It is changed under the state machine's lock, and encoded for storage at each change.
 type Subscription struct {
-	SID       StreamID // of its creation: its links are stored under it
+	SID       StreamID
 	ID        event.SubscriptionID
 	Config    event.SubscriptionConfig
 	Base      string
@@ -26,7 +29,7 @@ type Subscription struct {
 	WakeID     string           // empty: nobody is woken
 	Trigger    event.StreamName // the stream that has caused the wake
 	Holder     string           // the worker that has claimed the wake
-	Deadline   int64            // Meta.Uptime at which the woken consumer's lease is over; 0: it has none
+	Deadline   int64            // when the woken consumer's lease is over; 0: it has none
 	Failing    bool             // its webhook cannot be reached
 	Owner      event.KeyID      // the key that created it; empty: none
 
@@ -47,7 +50,8 @@ const (
 	subscriptionVersionOwned = 2 // of a subscription with an owner: only clusters of event.LevelAccess have it
 )
 
-// Forgotten is the value that overwrites a deleted subscription, link, schedule or access key.
+// Forgotten is the value that overwrites a deleted subscription, link, schedule or access key. Their encodings begin with a
+// version above 0, so this byte cannot be one of them.
 var Forgotten = []byte{0}
 
 // Encode returns the stored form.
@@ -115,12 +119,13 @@ func decodeSubscription(id event.SubscriptionID, b []byte) (*Subscription, error
 	return s, d.done("subscription")
 }
 
-// Encode returns the stored form.
+// Encode returns the stored form of a link.
 //
-// What a subscription has acknowledged of a stream: version u8, 1; it names this stream flag; offset uvarint. If the
-// stream's time was already over when the subscription named it, a second key has the same value. After a restart, the node
-// learns from this key that nothing of the stream is pending. That key has the sids of the stream and of the subscription.
-// Versions below level 12 skip it.
+// Layout: version u8, 1; Explicit flag; Acked uvarint.
+//
+// There is one special case: a subscription names a stream whose time to live is already over. Then the same value is also stored
+// under a second key, which has the sids of the stream and of the subscription. After a restart, the node learns from this key
+// that nothing of the stream is pending. Versions below level 12 skip it.
 func (l *Link) Encode() []byte {
 	var e Encoder
 	e.Byte(subscriptionVersion)

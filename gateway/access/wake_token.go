@@ -10,8 +10,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A subscription wakes its consumer with a token, with which the consumer acknowledges the wake. This file ties that token
-// to a credential, so that revoking the credential also ends the token.
+// A subscription of the Durable Streams protocol notifies its consumer of new messages. Such a notification, a "wake", has a
+// token, with which the consumer acknowledges it. This file ties that token to a credential, so that revoking the credential also
+// ends the token.
+//
+// A credential is an access key, or a short-lived ticket that was made with one. The cluster stores a key's public "half", and a
+// rotation gives the key a new one.
 
 // Sponsor names the credential for which the token of a wake was made. The token contains it, and is valid only as long as
 // this credential. The zero value names none.
@@ -57,7 +61,7 @@ func WokenFor(c *gin.Context, sponsor Sponsor) error {
 		return err
 	}
 	s.caller, s.identified = who, true
-	s.watch(cred)
+	s.watch(cred) // the request ends when the credential does
 	return nil
 }
 

@@ -9,14 +9,15 @@ import (
 )
 
 // Apply checks the condition of a write (If-Match, If-None-Match, Expected-Offset). During a rolling upgrade, older members
-// cannot do that. This file has the fallback for that time.
+// cannot do that. This file has the fallback for that time. A level is a version of the commands, and HasLevel reports whether
+// all members support it.
 
 // forLevel returns a conditional command in a form that all members know. If they know no conditions, this node checks the
 // condition before the write, and another write can come in between.
 func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command, error) {
 	// Unless is If-None-Match. Members below this level ignore that header, so it is dropped while there are any.
 	if c.If.Unless != nil {
-		if known, err := l.State.HasLevel(ctx, event.LevelLifetimes); known || err != nil {
+		if supported, err := l.State.HasLevel(ctx, event.LevelLifetimes); supported || err != nil {
 			return c, err
 		}
 		c.If.Unless = nil // as on the older members
@@ -25,7 +26,7 @@ func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command,
 	if c.If.Tail == nil && !c.If.Exists {
 		return c.Command, nil
 	}
-	if known, err := l.State.HasLevel(ctx, event.LevelChanges); known || err != nil {
+	if supported, err := l.State.HasLevel(ctx, event.LevelChanges); supported || err != nil {
 		return c, err
 	}
 	version, err := l.State.versionOf(ctx, &c.If) // HasLevel has made the state fresh
@@ -59,8 +60,9 @@ func (s *State) versionOf(ctx context.Context, c *event.Condition) (event.Stream
 }
 
 // mayBeRetry reports whether a command is a producer's append that cannot write anything, because its sequence number is
-// used or its stream is closed. Only Apply knows the producers. So mayBeRetry proposes a probe: an empty append whose number
-// is too high. Its refusal names the expected number.
+// used or its stream is closed. A producer is a writer that numbers its appends, so that Apply can detect duplicates. Only Apply
+// knows these numbers. So mayBeRetry proposes a probe: an empty append whose number is too high. Its refusal names the expected
+// number.
 func (l Log) mayBeRetry(ctx context.Context, cmd event.Command) (bool, error) {
 	var producer *event.Producer
 	var probe event.Command

@@ -38,8 +38,9 @@ var (
 	idWords   = []string{"id"} // a threadName is no threadId
 )
 
-// endings has what programs write instead of the ending of a name, such as "Seconds" for "Ms". They also leave it out. The
-// entries with an empty ending are for what they add to a whole name, as in agentName for agent.
+// endings lists the wrong endings that programs give to a name. If a known name ends in known, a sent name resembles it if it has
+// the same stem, and then nothing or one of instead: timeout and timeoutSeconds for timeoutMs. The entries with an empty known
+// are for what programs add to a whole name, as in agentName for agent.
 var endings = []struct {
 	known   string
 	instead []string
@@ -52,7 +53,8 @@ var endings = []struct {
 const (
 	// maxNameBytes is more than any known name has with an ending.
 	maxNameBytes = 40
-	// Among names that are shorter than leastForTypos, one other letter makes another word.
+	// leastForTypos is the length from which a known name is checked for typing errors. In a shorter one, a changed letter
+	// usually makes another word.
 	leastForTypos = 5
 )
 
@@ -62,8 +64,8 @@ func resembles(sent string, value gjson.Result, known string) bool {
 	if value.Type == gjson.Null || len(sent) > maxNameBytes {
 		return false
 	}
-	var sentRoom, knownRoom [maxNameBytes]byte
-	s, k := appendPlain(sentRoom[:0], sent), appendPlain(knownRoom[:0], known)
+	var sentBuf, knownBuf [maxNameBytes]byte
+	s, k := appendPlain(sentBuf[:0], sent), appendPlain(knownBuf[:0], known)
 	if len(k) >= leastForTypos && oneEditApart(s, k) {
 		return true
 	}
@@ -77,7 +79,7 @@ func resembles(sent string, value gjson.Result, known string) bool {
 		if !has {
 			continue
 		}
-		rest, ok := bytes.CutPrefix(s, appendPlain(knownRoom[:0], stem))
+		rest, ok := bytes.CutPrefix(s, appendPlain(knownBuf[:0], stem))
 		if ok && (len(rest) == 0 || slices.Contains(ending.instead, string(rest))) {
 			return true
 		}

@@ -39,15 +39,16 @@ func (api *API) createRun(c *gin.Context) error {
 			return err
 		}
 	}
-	b, err := request.ReadEvents(c)
+	body, err := request.ReadEvents(c) // with the size limit for events, because the input becomes one
+	// The body is too large to be read. Attachments are the usual cause, so their package words the error.
 	if tooLong, ok := errors.AsType[*http.MaxBytesError](err); ok && c.Request.ContentLength > 0 {
 		return attachment.Unread(c.Request.ContentLength, tooLong.Limit)
 	}
 	if err != nil {
 		return err
 	}
-	o, err := request.ParseBody(c, b.In)
-	b.Free() // ParseBody copies
+	o, err := request.ParseBody(c, body.In)
+	body.Free() // ParseBody copies
 	if err != nil {
 		return err
 	}
@@ -74,6 +75,7 @@ func (api *API) create(c *gin.Context, o *request.Object, key string) (res event
 		return res, err
 	}
 	onBusy, _ := o.Get("onBusy")
+	// A credential can fix values of a new run, such as its agent. FixRun sets them in cmd, or rejects the request.
 	if err := access.FixRun(c, cmd, onBusy.Str, api.interruptedRun); err != nil {
 		return res, err
 	}
@@ -103,26 +105,27 @@ func (api *API) respondWithRun(c *gin.Context, res event.Result, report retryRep
 	if res.Created {
 		status = http.StatusCreated
 	}
+	// Folds.Value writes the function's result as JSON. It counts a large run against the memory budget of responses.
 	return api.Folds.Value(c, status, func(ctx context.Context) (any, error) {
 		run, err := api.State.Written(ctx, res)
 		if err != nil {
-			return nil, err // the run had ended before, so nothing has changed
+			return nil, err // only the read of a run that had ended before can fail, so the command has changed nothing
 		}
 		c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(run.RunID)))
-		api.Leases.Show(run)
+		api.Leases.Show(run) // sets how long the lease still lasts
 		return createdRun{run, res.Created, api.Leases.Skipped(run), report}, nil
 	})
 }
 
 // parseCreate reads the request object. Values that would differ between two nodes, such as a new id, are
-// chosen here, before the command goes into the log.
+// chosen here, before the command goes into the log. The methods of o that read a field store their error in o.Err.
 func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *event.CreateRun, err error) {
 	cmd := &event.CreateRun{
 		Run: event.RunID(o.ID("runId")), Thread: event.ThreadID(o.ID("threadId")),
 		Parent: event.RunID(o.ID("parentRunId")), Holder: event.HolderID(o.ID("holder")),
 		TakeoverMs: o.Number("takeoverMs", 0, request.MaxTakeoverMs),
 		Metadata:   o.Raw("metadata", gjson.Result.IsObject, "an object"),
-		RetainMs:   o.Term("retainMs"),
+		RetainMs:   o.Term("retainMs"), // milliseconds, or -1 for ever
 		Grammar:    event.Grammar(o.OneOf("grammar", "strict", "strict", "lenient")),
 	}
 	lease := o.Number("leaseMs", api.MinLease.Milliseconds(), request.MaxLeaseMs)
@@ -155,6 +158,7 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 		return nil, err
 	}
 	if started {
+		// Marks are facts about the request, which go into the metadata of RUN_STARTED.
 		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, o, cmd, input))
 	}
 	return cmd, err

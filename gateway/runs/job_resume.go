@@ -12,8 +12,9 @@ import (
 // [event.IndependentKey]. A run that resumes a job's interrupt must be on that job's branch, because hosts of all releases
 // look for the approved tool call in the history of their run.
 
-// returnToJob makes the job's newest run the parent of such a run, and reports whether it did. The run's input can have several
-// decisions. The interrupt of the first approval identifies the job, or else that of the first decision.
+// returnToJob checks whether a new run resumes an interrupt of such a job. If so, it sets cmd.Parent to the job's newest run, and
+// returns true. The run's input can have several decisions. The interrupt of the first approval identifies the job, or else that
+// of the first decision.
 func (api *API) returnToJob(ctx context.Context, cmd *event.CreateRun, started *event.Event) (moved bool, err error) {
 	dialogue := started.Header.Dialogue
 	// Nothing is to do if the request names a parent, or has no decisions (Answers). A caller that may not create runs in the
@@ -23,12 +24,14 @@ func (api *API) returnToJob(ctx context.Context, cmd *event.CreateRun, started *
 	}
 	decisions := event.DecisionsOf(started.Raw)
 	approval := slices.IndexFunc(dialogue.Answers, func(a event.Answer) bool { return decisions[a.InterruptID].Permits })
-	// An approval must find its interrupt, so this node first catches up. A denial skips that, so that it cannot fail there.
+	// An approval must find its interrupt, so this node first catches up with the leader. That can fail. A request without an
+	// approval runs no approved tool, and goes on with what this node knows.
 	if approval >= 0 {
 		if err := api.State.Freshen(ctx); err != nil {
 			return false, err
 		}
 	}
+	// Asker returns the run that has raised the interrupt. approval is -1 if there is none, which selects the first decision.
 	interrupted, err := api.Reader.Asker(ctx, cmd.Thread, dialogue.Answers[max(approval, 0)].InterruptID)
 	if interrupted == nil || err != nil {
 		return false, err

@@ -17,7 +17,7 @@ type Level uint8
 const (
 	Ample Level = 0 // everything
 	Low   Level = 1 // small writes and deletes; if no majority can do more, the cluster rejects other writes
-	Full  Level = 2 // only close
+	Full  Level = 2 // nothing: it closes its files, and waits for space
 )
 
 // String returns the level's name.
@@ -45,8 +45,8 @@ type Reading struct {
 // then not be written.
 func (r Reading) Tight() bool { return r.Free < r.Full+(r.Low-r.Full)/2 }
 
-// Spare returns the size that a temporary file may have. A larger one could make the disk full, or make it low only while
-// the file exists. The level would then change twice at each attempt to write the file.
+// Spare returns the size that a temporary file may have. A larger one could make the disk full. Or it could make the disk low
+// until the file is removed, so that the level would fall and rise again with each attempt to write it.
 func (r Reading) Spare() uint64 {
 	above := func(mark uint64) uint64 { return r.Free - min(r.Free, mark) }
 	// The file may use all space above the low mark. Near or below that mark, it may still use one margin, if this leaves another

@@ -14,7 +14,8 @@ import (
 // useradd names the package that has this command, for each format. postinstall.sh needs it.
 var useradd = map[string]string{"deb": "passwd", "rpm": "shadow-utils"}
 
-// pack writes a package with the binary, its unit and its configuration. Its scripts create the user.
+// pack writes a Linux package into r.Out. format is "deb" or "rpm". The package has the binary, its systemd unit and its
+// configuration. Its scripts create the user.
 func (r *release) pack(format string, p platform, binary, license, notices []byte) error {
 	dir, err := os.MkdirTemp("", "runlog-package-")
 	if err != nil {
@@ -26,7 +27,8 @@ func (r *release) pack(format string, p platform, binary, license, notices []byt
 	add := func(to, kind string, mode os.FileMode, from string) {
 		contents = append(contents, &files.Content{Source: from, Destination: to, Type: kind, FileInfo: &files.ContentFileInfo{Owner: "root", Group: "root", Mode: mode, MTime: r.Time}})
 	}
-	for _, made := range []struct {
+	// nfpm reads all contents from files. These three are only in memory, so they go into the temporary folder first.
+	for _, generated := range []struct {
 		name, to string
 		mode     os.FileMode
 		content  []byte
@@ -35,11 +37,11 @@ func (r *release) pack(format string, p platform, binary, license, notices []byt
 		{"LICENSE", "/usr/share/doc/runlog/copyright", 0o644, license},
 		{"NOTICES.txt", "/usr/share/doc/runlog/NOTICES.txt", 0o644, notices},
 	} {
-		path := filepath.Join(dir, made.name)
-		if err := os.WriteFile(path, made.content, 0o600); err != nil {
+		path := filepath.Join(dir, generated.name)
+		if err := os.WriteFile(path, generated.content, 0o600); err != nil {
 			return err
 		}
-		add(made.to, files.TypeFile, made.mode, path)
+		add(generated.to, files.TypeFile, generated.mode, path)
 	}
 	add("/usr/lib/systemd/system/runlog.service", files.TypeFile, 0o644, filepath.Join(system, "runlog.service"))
 	add("/etc/runlog/runlog.json", files.TypeConfigNoReplace, 0o644, filepath.Join(system, "runlog.json"))

@@ -6,16 +6,22 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// An earlier run has begun an approved tool and failed. The "present" run, which resumes the interrupt again, may continue that tool only
-// if it has the same decision about the tool's call. This file finds out which call a run means with an id, and compares the decisions.
+// A person approves a tool call. The run with that decision begins the tool, and fails. The interrupt is then open again, and a
+// new run resumes it once more: the "present" run. It may continue the half-done tool only if its decision about the call is the
+// same, and not, for example, a denial or an approval with other arguments. This file compares the decisions.
+//
+// Models use call ids again, so one id can mean different calls in different runs. The file therefore also finds the call that
+// a run means with an id.
 
-// sameDecision reports whether the present run has the same decision about a call as r had. If r has resumed no interrupt that
-// names the call, all its decisions count.
-func (f *toolFinder) sameDecision(r *Run, callID string) bool {
-	then, now := f.reopened(r), f.decisions[f.present]
+// sameDecision reports whether the present run has the same decision about a call as the failed run had. callID is the call's
+// unique id in the transcript. Of the failed run, only the decisions count whose interrupts are open again.
+func (f *toolFinder) sameDecision(failed *Run, callID string) bool {
+	then, now := f.reopened(failed), f.decisions[f.present]
 	if aboutCall := f.decisionsAbout(then, callID); len(aboutCall) > 0 {
 		return slices.EqualFunc(aboutCall, f.decisionsAbout(now, callID), decision.equals)
 	}
+	// None of the failed run's interrupts names the call, so any of its decisions can have allowed it. Then it must have had a
+	// decision, the present run must repeat all of them, and it must add none about this call.
 	for _, a := range then {
 		if !slices.ContainsFunc(now, func(b decision) bool { return a.id == b.id && a.equals(b) }) {
 			return false
@@ -34,18 +40,21 @@ func (f *toolFinder) decisionsAbout(decisions []decision, callID string) []decis
 	return slices.DeleteFunc(slices.Clone(decisions), func(a decision) bool { return a.callID == "" || f.callOfInterrupt(a.interrupt).ID != callID })
 }
 
-// callMeantBy returns the call that a run means with an id. The calls of the interrupts that it has resumed come first.
+// callMeantBy returns the call that a run means with an id. It searches from the most specific source to the most general.
 func (f *toolFinder) callMeantBy(r *Run, id string) projection.Call {
+	// A call that one of the resumed interrupts names, under any of its ids.
 	for _, a := range f.decisions[r] {
 		if call := f.callOfInterrupt(a.interrupt); a.callID != "" && (a.callID == id || call.ID == id || call.OriginalID == id) {
 			return call
 		}
 	}
+	// Another call in the transcript of a run that has raised one of these interrupts.
 	for _, a := range f.decisions[r] {
 		if call := projection.CallOfEvent(f.transcript(a.raisedBy), id); call.Known {
 			return call
 		}
 	}
+	// A call in the transcript up to the run before r on its branch.
 	return projection.CallOfEvent(f.transcript(r.Follows), id)
 }
 

@@ -7,9 +7,15 @@ import (
 	"slices"
 )
 
-// This file has [Convert], which turns AG-UI messages into a prompt for one provider's API, and the table of what differs between the
-// providers. Convert pairs each tool call with its result, puts the model's stored original replies in place of the messages that show
-// them ("restoring", see [Answer]), and then calls the format's writer.
+// This file has [Convert], which turns AG-UI messages into a prompt for one provider's API, and the table of what differs between
+// the providers. Convert works in three stages:
+//
+//  1. It joins each message with its tool calls and their results into a [messageGroup].
+//  2. It "restores" the model's replies. The record of a model's step has the reply as the provider has sent it (an [Answer]),
+//     with signatures and reasoning that the transcript lacks. That original replaces the messages that show it.
+//  3. The format's writer turns the groups into the provider's JSON.
+//
+// An activity is an AG-UI message with the role "activity". Here it matters only if it has a picture that the model has made.
 
 // Format names the API of a provider.
 type Format string
@@ -25,11 +31,13 @@ const (
 // formatSpec describes a format. A piece is one of the objects that a reply consists of: a message, an item, a block or a part.
 type formatSpec struct {
 	maxID int // the limit for the length of a call's id
+	// write returns the system text and the messages of a prompt. alternate is [Options.Alternate].
 	write func(groups []messageGroup, alternate bool) (system string, out []json.RawMessage)
-	// accepts reports whether an attachment is a part of its own in an [entry]. Other attachments become text.
+	// accepts reports whether the format can carry an attachment, such as an image or a PDF, as a part of a message. Other
+	// attachments become text.
 	accepts func(part) bool
 
-	stored      string // the format in a step record
+	stored      string // the name of the format in the record of a model's step
 	modelInPath bool   // the URL of a request can name the model
 	callID      string // the field of a call that has its id
 	// pieces reads the value of a step record. It leaves out what a prompt may not have.
@@ -83,9 +91,9 @@ type Options struct {
 
 // Convert returns messages in one of the four formats.
 //
-// messages must be those of an envelope: the arguments of each call are valid JSON, and a message with calls is followed
-// by one result for each call, in the same order. The content of an activity is absent, or a list with a picture that
-// the model has made.
+// messages must be those of an envelope, which is a thread's transcript as it is prepared for a new run. There, the arguments of
+// each call are valid JSON, and a message with calls is followed by one result for each call, in the same order. The content of
+// an activity is absent, or a list with a picture that the model has made.
 func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
 	f := formatSpecs[format]
 	if o.ChatFilesOnly {
@@ -108,6 +116,7 @@ func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
 		}
 	}
 	p.System, p.Messages = f.write(groups, o.Alternate)
+	// DeepSeek can require reasoning_content in each assistant message, and runlog's own reply after a summary has none.
 	if o.AfterSummary && format == FormatOpenAI {
 		addEmptyReasoning(p.Messages, o.Answers)
 	}

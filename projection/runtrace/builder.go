@@ -11,13 +11,14 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The limits of one run. The run's span counts what was omitted.
+// The limits of one run: for its spans, and for the span events about its hosts. The run's span counts what was omitted.
 const (
 	maxSpans  = 10_000
 	maxEvents = 128
 )
 
-// Builder collects the records of one ended run, and computes its spans.
+// Builder collects the records of one ended run, and computes its OpenTelemetry spans. The fields hosts, steps and calls collect
+// the run's epochs, its step records and its tool calls. spent adds up the tokens in the step records.
 type Builder struct {
 	run              event.Run
 	id               traceparent.SpanID
@@ -79,7 +80,7 @@ func (b *Builder) Add(r event.Record) {
 	b.texts.add(r.Raw, kind)
 }
 
-// Answers returns the id of an interrupt that the run resumes, or "".
+// Answers returns the id of the first interrupt on which the run's input has a decision, or "".
 func (b *Builder) Answers() string { return b.resumedInterrupt }
 
 // reserveSpan reports whether the run may have one more span, and counts it.
@@ -112,6 +113,7 @@ func (b *Builder) addAGUIStep(r event.Record, starts bool) {
 	if b.openAGUISteps == nil {
 		b.openAGUISteps = map[string]int{}
 	}
+	// "stage N" only serves to derive the span's id, and is not shown.
 	s := Span{ID: b.partID("stage " + strconv.Itoa(len(b.aguiSteps))), Parent: b.id, Name: cut(name, maxNameBytes), Start: r.Time, End: b.end()}
 	s.set("runlog.kind", "step")
 	b.openAGUISteps[key], b.aguiSteps = len(b.aguiSteps), append(b.aguiSteps, s)
@@ -127,8 +129,9 @@ func (b *Builder) end() event.Time {
 // Spans returns the spans of the run. The first one is the run's own, below parent.
 func (b *Builder) Spans(parent traceparent.SpanID) []Span {
 	spans := append(b.appendCalls(b.appendSteps([]Span{b.runSpan(parent)})), b.aguiSteps...)
-	// A run that began without a host gets a span for its time in the queue, if a host has got it later (its epoch is above 0), or
-	// if it has ended there. Then it was skipped, or has only two events, its start and its end. The span ends at the first sign of work.
+	// A run that began without a host gets a span for its time in the queue, in two cases. A host has got it later, so its epoch
+	// is above 0. Or it has ended in the queue: it was skipped, or has not completed and has only two events, its start and end.
+	// The span ends at the first sign of work.
 	endedInQueue := b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted
 	if b.hosts.queued && (b.run.Epoch > 0 || endedInQueue) {
 		queue := Span{ID: b.partID("queue"), Parent: b.id, Name: "queue", Start: b.run.StartedAt, End: b.end()}

@@ -43,8 +43,8 @@ type Log struct {
 	broken error
 }
 
-// NewLog returns a guard of inner. Its growth is full at limit bytes. fail is called from any goroutine when the node
-// must stop.
+// NewLog returns a guard of inner. [Growth.Full] signals that a snapshot is due when the log has grown by limit bytes. fail is
+// called from any goroutine when the node must stop.
 func NewLog(inner raft.LogStore, limit int64, took prometheus.Observer, fail func(error)) *Log {
 	g := &Log{inner: inner, fail: fail, took: took, Growth: Growth{limit: limit, full: make(chan struct{}, 1)}}
 	g.Writing = func([]*raft.Log) func() { return func() {} }
@@ -94,7 +94,8 @@ func (g *Log) GetLog(index uint64, l *raft.Log) error {
 		return nil
 	}
 	err := g.read(index, l)
-	// At the start, Raft reads the entries after the last snapshot. An earlier process has stored them, so they count here.
+	// The counts of Growth begin at zero in each process. But while Raft starts, it reads the entries after the last snapshot
+	// once. Growth.reads is set for that time, so that the growth from before the restart counts, too.
 	if err == nil && g.Growth.reads.Load() {
 		g.Growth.add(sizeOf(l), 1)
 	}

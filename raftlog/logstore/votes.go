@@ -16,8 +16,9 @@ import (
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
-// Votes is Raft's StableStore: term and vote, in a [durable.Twins]. raft-boltdb stores them in bbolt, whose pages
-// have no checksums. One changed bit there could make a node vote twice.
+// Votes is Raft's StableStore. It keeps term and vote in two files with checksums ([durable.Twins]), so that one can repair the
+// other. raft-boltdb would store them in bbolt, whose pages have no checksums. One changed bit there could make a node vote
+// twice.
 //
 // The term never goes down, and a vote is one write.
 type Votes struct {
@@ -25,7 +26,7 @@ type Votes struct {
 
 	mu     sync.Mutex
 	values map[string][]byte
-	// known is false until something was written. Then the node has no history.
+	// known says that a term or a vote was ever stored: see [Votes.Known].
 	known bool
 	// voteTerm is the term of a vote for which Raft has not set the candidate yet; see [Votes.Set]. nil: there is none.
 	voteTerm []byte
@@ -82,7 +83,7 @@ func (v *Votes) Known() bool {
 // Term returns the current term, or 0 if there is none.
 func (v *Votes) Term() (uint64, error) { return v.GetUint64([]byte(termKey)) }
 
-// StoredTerm returns the current term without waiting for a write.
+// StoredTerm is like [Votes.Term], but takes no lock. So it does not wait while a write is being synced to disk.
 func (v *Votes) StoredTerm() uint64 { return v.term.Load() }
 
 // termIn returns the current term among stored values, or 0 if there is none.

@@ -57,9 +57,9 @@ func Verify(dir string, applied *uint64) (r Report, err error) {
 		return r, err
 	}
 	// Each part is healthy by itself. Now check that state, snapshot and log fit together, as a starting node does.
-	d := startup.Found{Applied: *applied, First: r.First, Last: r.Last}
-	d.Take(newest)
-	_, err = startup.Decide(d)
+	found := startup.Found{Applied: *applied, First: r.First, Last: r.Last}
+	found.Take(newest) // fills in the fields about the snapshot
+	_, err = startup.Decide(found)
 	return r, err
 }
 
@@ -76,6 +76,7 @@ func verifyEntries(dir, kind string, r *Report) (err error) {
 	if r.Last, err = log.LastIndex(); err != nil {
 		return err
 	}
+	// Check reads all entries. The log need not have those that the snapshot includes.
 	if err := log.Check(r.Snapshot); err != nil || r.Last == 0 {
 		return err
 	}

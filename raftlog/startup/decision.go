@@ -7,11 +7,14 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
+// A node has three things on disk: the state, Raft's snapshots and Raft's log. At its start, it checks that they fit together.
+// It then keeps the state, restores it from a snapshot, or does not start with these data.
+
 // Found is what a node finds on its disk when it starts. 0 means none.
 type Found struct {
 	Applied uint64 // the last entry that the state includes
-	// Snapshot is the index of the newest snapshot. Restored is set if that snapshot came from another node and has been
-	// restored: it is the index of the state after the restore, which can be higher than Snapshot.
+	// Snapshot is the index of the newest snapshot. If that came from another node and has been restored, Restored is the last
+	// entry that the state included after the restore. It can be higher than Snapshot.
 	Snapshot, Restored uint64
 	// Whole says that the snapshot contains a state from another node, which may not be restored yet. Otherwise the snapshot is
 	// a marker: it only says that the state on this disk includes its index.
@@ -19,7 +22,7 @@ type Found struct {
 	First, Last uint64 // the first and the last index of the log
 }
 
-// Take stores the newest snapshot in f. nil: there is none.
+// Take fills in Snapshot, Restored and Whole from the newest snapshot. newest is nil if there is none.
 func (f *Found) Take(newest *snapshot.Meta) {
 	if newest != nil {
 		f.Snapshot, f.Restored, f.Whole = newest.Index, newest.Restored, newest.Kind == snapshot.Received
@@ -49,11 +52,11 @@ func Decide(f Found) (How, error) {
 		// it. So the restore can be repeated.
 		return Restore, nil
 	}
-	known := max(f.Last, f.Snapshot, f.Restored)
+	lastReceived := max(f.Last, f.Snapshot, f.Restored)
 	switch {
-	case f.Applied > known:
+	case f.Applied > lastReceived:
 		// The state is ahead of everything that could have brought it there.
-		return Refuse, fmt.Errorf("%w: the log was lost or is another node's: the state includes entry %d but log and snapshot end at %d", damage.ErrLog, f.Applied, known)
+		return Refuse, fmt.Errorf("%w: the log was lost or is another node's: the state includes entry %d but log and snapshot end at %d", damage.ErrLog, f.Applied, lastReceived)
 	case f.Applied < f.Snapshot:
 		// The state is behind the snapshot.
 		return Refuse, fmt.Errorf("%w: it ends at entry %d but a snapshot says that %d was flushed", damage.ErrState, f.Applied, f.Snapshot)

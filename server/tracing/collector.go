@@ -41,7 +41,8 @@ var _ otlptrace.Client = (*collector)(nil)
 const (
 	// requestBytes is below 1 MiB, the default limit of nginx.
 	requestBytes = 1_000_000
-	// retryFor limits the attempts to send one request. The exporter of runs then checks again whether this node leads.
+	// retryFor limits the time of the attempts to send one request. Only the leader exports the traces of runs, and after this
+	// time it checks again whether it still leads.
 	retryFor = 30 * time.Second
 	// The pause between two attempts doubles from firstPause to longestPause.
 	firstPause   = 500 * time.Millisecond
@@ -71,7 +72,8 @@ func newCollector(open context.Context, base string, logger *slog.Logger) (*coll
 	return &collector{open: open, url: u, header: header, http: client, logger: logger}, nil
 }
 
-// keepSpans follows only redirects that send the body again. The 200 of a login page must not count as an export.
+// keepSpans follows only redirects that send the body again, and stops after 10 requests, as net/http does. The 200 of a login
+// page must not count as an export.
 func keepSpans(next *http.Request, earlier []*http.Request) error {
 	if next.Method != http.MethodPost || len(earlier) >= 10 {
 		return http.ErrUseLastResponse
@@ -102,13 +104,13 @@ func (c *collector) UploadTraces(ctx context.Context, all []*otlp.ResourceSpans)
 
 // upload sends spans, and halves each request that is too large. If the collector rejects a request or some of its spans for good,
 // upload calls rejected with all spans of that request, and continues. An error means that a later attempt can succeed.
-func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*otlp.Span, rejected func([]*otlp.Span, error)) error {
+func (c *collector) upload(ctx context.Context, source *resource.Resource, spans []*otlp.Span, rejected func([]*otlp.Span, error)) error {
 	if len(spans) == 0 {
 		return nil
 	}
 	// On the wire, TracesData is the same as the protocol's ExportTraceServiceRequest.
 	scope := &otlp.ScopeSpans{Scope: &common.InstrumentationScope{Name: scopeName}, Spans: spans}
-	data := &otlp.TracesData{ResourceSpans: []*otlp.ResourceSpans{{Resource: of, ScopeSpans: []*otlp.ScopeSpans{scope}}}}
+	data := &otlp.TracesData{ResourceSpans: []*otlp.ResourceSpans{{Resource: source, ScopeSpans: []*otlp.ScopeSpans{scope}}}}
 	// A request above requestBytes counts as too large without being sent, unless it has only one span.
 	err, half := errTooLarge, len(spans)/2
 	if half == 0 || proto.Size(data) <= requestBytes {
@@ -116,10 +118,10 @@ func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*
 	}
 	switch {
 	case errors.Is(err, errTooLarge) && half > 0:
-		if err := c.upload(ctx, of, spans[:half], rejected); err != nil {
+		if err := c.upload(ctx, source, spans[:half], rejected); err != nil {
 			return err
 		}
-		return c.upload(ctx, of, spans[half:], rejected)
+		return c.upload(ctx, source, spans[half:], rejected)
 	case errors.Is(err, errRejected):
 		rejected(spans, err)
 		return nil

@@ -18,6 +18,7 @@ import (
 // report is what a trial has left behind. A trial is one execution of the agent in a crash test. This file reads its runs from
 // the log, and reduces them to what two trials must have in common. So it masks the ids, which are new in each trial.
 type report struct {
+	// history is what its hosts have done: the crash, and the effects.
 	history
 	runs []runReport // the first run, and then the others in an order that each trial has
 	last runReport   // the first run, or the one that has resumed its last interrupt
@@ -36,7 +37,7 @@ type runReport struct {
 	parallel   bool     // its messages have no fixed order
 }
 
-// stored is what the log has of a run.
+// stored is a run with what [trial.read] has read about it from the cluster.
 type stored struct {
 	event.Run
 	input      json.RawMessage // of a child
@@ -55,7 +56,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// Collect the ids to mask, and the name and the arguments of each tool call.
+	// Collect the ids to mask, beginning with the keys of all steps. Also collect the name and the arguments of each tool call.
 	ids, calls := slices.Clone(t.keys), map[string]any{}
 	for _, s := range all {
 		ids = append(ids, string(s.RunID), string(s.ThreadID))
@@ -73,6 +74,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 	for i, s := range all {
 		one := r.describe(s, calls)
 		one.who, one.parallel = t.nameOf(all, i, r.mask), t.parallel[s.RunID]
+		// Prefer the text of the error that the agent has returned in this process. Readers of the run do not get that one.
 		if err := t.failures[s.RunID]; err != nil && s.Error != nil {
 			one.failure = err.Error()
 		}

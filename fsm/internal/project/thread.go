@@ -38,6 +38,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 	}
 	defer closeAll(runs)
 	if head != "" {
+		// false: follow only the parents that the runs name themselves.
 		if runs, out.Missing = chainTo(runs, head, false); len(runs) == 0 {
 			return projection.ThreadFold{}, rd.headError(head)
 		}
@@ -56,7 +57,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 	return out, nil
 }
 
-// headError returns the error for a head that is not in the thread: deleted or unknown.
+// headError returns the error for a head that is not in the thread. A run that exists in another thread counts as not found.
 func (rd *ProjectionReader) headError(head event.RunID) error {
 	if s, lookupErr := rd.state.ReadRun(head); lookupErr == nil {
 		s.Close()
@@ -92,13 +93,13 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 	// The oldest overlay comes first, so that newer changes win. A nil run was deleted.
 	overlays := rd.state.Overlays()
 	for i := len(overlays) - 1; i >= 0; i-- {
-		for s, r := range overlays[i].Runs {
+		for sid, r := range overlays[i].Runs {
 			switch {
 			case r == nil:
-				delete(listed, s)
+				delete(listed, sid)
 			case r.Thread == thread:
 				copied := *r // the active overlay's copy can change later
-				listed[s] = &copied
+				listed[sid] = &copied
 			}
 		}
 	}
@@ -107,6 +108,7 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 		runs = append(runs, rd.state.OpenRun(r))
 	}
 	slices.SortFunc(runs, byCreation)
+	// A read that pauses for the archive gives up its view of the store. The reads of a thread must do that together.
 	state.PauseTogether(runs...)
 	return runs, nil
 }
@@ -118,6 +120,7 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) 
 		return nil, err
 	}
 	n := 0
+	// Internal ids (SIDs) sort in order of creation.
 	for n < len(runs) && slices.Compare(runs[n].Run.SID[:], s.Run.SID[:]) < 0 {
 		n++
 	}
@@ -125,10 +128,10 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) 
 	return runs[:n:n], nil
 }
 
-// runsInHistory returns the runs whose messages belong to a history: all but those that are queued or were skipped. The run with
-// the id named always stays. The caller must still close all runs.
-func runsInHistory(runs []*state.RunRead, named event.RunID) []*state.RunRead {
-	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.ID != named })
+// runsInHistory returns the runs whose messages belong to a history: all but those that are queued or were skipped (Unheard).
+// The run with the id alwaysKept stays in any case. The caller must still close all runs.
+func runsInHistory(runs []*state.RunRead, alwaysKept event.RunID) []*state.RunRead {
+	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.ID != alwaysKept })
 }
 
 func closeAll(runs []*state.RunRead) {

@@ -10,16 +10,23 @@ import (
 // These rules limit what a credential without the permission write can do with a new run. The gateway checks credentials,
 // but these checks need the state at the moment of the creation. So Apply makes them.
 //
-// c.Sender is the credential of the request, or nil in a cluster without access control. Writes says that it has write on
-// the thread. A child is a run that another run has called, and its thread has the child's id. The option c.Interrupt cancels
-// the older runs of a thread, and has nothing to do with the interrupts that wait for a decision.
+// c.Sender is the credential of the request, or nil in a cluster without access control. c.Sender.Writes says that it has write
+// on the thread. A browser's credential, for example, usually has not.
+//
+// A child is a run that another run, its caller, has created. Its thread has the child's id. The "call" is the caller's wait for
+// the child's result, and a later run in that thread can continue it. A deferred child waits until its caller has ended.
+//
+// The option c.Interrupt cancels the older runs of a thread, and has nothing to do with the interrupts that wait for a decision.
 
-// checkCreator refuses a new run with which its creator would decide what only a host may decide. retried can be nil.
+// checkCreator refuses a new run with which its creator would decide what only a host may decide. retried is the failed run that
+// the new one continues, or nil if the new run is no retry.
 func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
 	switch {
+	// The cluster can still have nodes of a version without these checks, and all nodes must decide alike.
 	case tx.level < event.LevelEndings:
 		return nil, nil
-	// A credential without write retries a run that is no child. The retry gets that run's agent, and can be in a child's thread.
+	// A credential without write retries a run that is no child. That run can still be in a child's thread, and the retry
+	// inherits its agent. So it is checked like a new run with this agent.
 	case retried != nil && retried.Caller() == "" && c.Sender != nil && !c.Sender.Writes:
 		return checkMessageToChild(tx, c, retried.Agent())
 	// Any other retry only repeats what was accepted for the failed run.
@@ -36,7 +43,7 @@ func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (eve
 	case c.Sender == nil || c.Sender.Writes || c.Started == nil:
 		return nil, nil
 	}
-	// The first event resumes interrupts.
+	// The run's first event has decisions (Answers), with which it resumes interrupts.
 	if d := c.Started.Header.Dialogue; d != nil && len(d.Answers) > 0 {
 		return checkDecisionSender(tx, c, d.Answers)
 	}
@@ -45,28 +52,30 @@ func checkCreator(tx *transaction, c *event.CreateRun, retried *stored.Run) (eve
 
 // checkNewThread refuses a child in a thread that has runs. The child would take their messages for its own history.
 func checkNewThread(tx *transaction, thread event.ThreadID) (event.Refusal, error) {
-	t, err := tx.state.FindThread(thread)
-	if t.Live == 0 || err != nil {
+	existing, err := tx.state.FindThread(thread)
+	if existing.Live == 0 || err != nil { // Live is the number of its runs
 		return nil, err
 	}
 	return &event.RunExists{}, nil
 }
 
-// checkDecisionSender ensures that the decisions of a credential without write go to the agents that raised the interrupts. The run
-// goes to the agent of its first decision, so the interrupts of other agents can only be cancelled.
+// checkDecisionSender checks a new run that resumes interrupts, for a credential without write. The data of a decision may reach
+// only the agent that has raised the interrupt. The whole run goes to one agent: that of its first decision. So if it also names
+// an interrupt of another agent, it may only cancel that one, without a payload.
 func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.Answer) (event.Refusal, error) {
 	pending, err := pendingInterrupts(tx, c.Thread)
 	if err != nil {
 		return nil, err
 	}
+	// The first decision sets both: the agent that gets the new run, and whether the interrupted run is a child.
 	var agent event.AgentName
 	var continuesCall bool
 	for n, resume := range decisions {
-		i := pending[stored.FingerprintOf(resume.InterruptID)]
-		if i == nil {
+		interrupt := pending[stored.FingerprintOf(resume.InterruptID)]
+		if interrupt == nil {
 			return nil, nil // checkDecisions refuses it
 		}
-		interrupted, err := tx.state.RunOf(i.AskedBy)
+		interrupted, err := tx.state.RunOf(interrupt.AskedBy)
 		if err != nil {
 			return nil, err
 		}
@@ -74,31 +83,33 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 			agent, continuesCall = interrupted.Agent(), interrupted.Caller() != ""
 		}
 		// The decision only cancels the interrupt, and sends no data to any agent.
-		dismissed := resume.Cancelled && !event.AnswerHasPayload(c.Started.Raw, i.ID)
+		dismissed := resume.Cancelled && !event.AnswerHasPayload(c.Started.Raw, interrupt.ID)
 		switch {
 		// The request chooses another agent than that of the first interrupt, or sends data that is meant for another agent.
 		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:
-			return needsWriter(c, i.ID, "agent"), nil
+			return needsWriter(c, interrupt.ID, "agent"), nil
 		// The run would continue a child, whose timeout only its caller may set.
 		case c.TimeoutMs != 0 && interrupted.Dispatch.OrZero().Caller != "":
-			return needsWriter(c, i.ID, "timeoutMs"), nil
+			return needsWriter(c, interrupt.ID, "timeoutMs"), nil
 		}
 	}
+	// The new run continues the child, and the loop has checked its agent and its timeout.
 	if continuesCall {
 		return nil, nil
 	}
 	return checkMessageToChild(tx, c, agent) // another run in a child's thread can have raised the interrupt
 }
 
-// checkMessageToChild is for a new run that may be in the thread of a child. Such a run can later take over the call. For
-// example, it is queued behind the child, and gets its turn when the child raises an interrupt. So it must have the child's
-// agent, and no timeout of its own. It also must not cancel a deferred child, which only writers may stop. agent is the one
-// that the run has chosen or inherits.
+// checkMessageToChild checks a new run of a credential without write, if the run is in the thread of a child. Such a run can
+// later continue the call, and so give the caller its result. For example, it is queued behind the child, and gets its turn when
+// the child raises an interrupt. So it must have the child's agent, and no timeout of its own. It also must not cancel a deferred
+// child, which only writers may stop. agent is the one that the run has chosen or inherits, or "".
 func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentName) (event.Refusal, error) {
 	if !c.Interrupt && agent == "" && c.TimeoutMs == 0 {
 		return nil, nil
 	}
 	switch child, err := findRun(tx, event.RunID(c.Thread)); {
+	// No run has the thread's id, so this is no child's thread.
 	case errors.Is(err, event.ErrRunNotFound), errors.Is(err, event.ErrRunDeleted):
 	case err != nil:
 		return nil, err
@@ -114,7 +125,8 @@ func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentN
 	return nil, nil
 }
 
-// needsWriter returns the refusal for a field of the request that only a credential with write may set.
+// needsWriter returns the refusal for a field of the request that only a credential with write may set. The refusal is named
+// after decisions, but serves for other requests, too. interruptID is then empty.
 func needsWriter(c *event.CreateRun, interruptID, field string) event.Refusal {
 	return &event.AnswerForbidden{InterruptID: interruptID, Member: field, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: c.Thread}}
 }

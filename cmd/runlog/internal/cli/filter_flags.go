@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// The struct tags are for kong, the parser of the command line. env:"-" and file:"-" keep a flag from taking its value from the
+// environment and from the configuration file. type:"word" removes white space around the value: see [Trimming].
+
 // RunFilter has the flags that select the runs of a search or of statistics.
 type RunFilter struct {
 	Prefix       string          `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
@@ -108,10 +111,11 @@ func parseTime(text string, now time.Time) (time.Time, bool) { return parseTimeF
 // parseTimeFrom reads a time, or a duration from now. direction is -1 for an age, and +1 for a delay.
 func parseTimeFrom(text string, now time.Time, direction time.Duration) (time.Time, bool) {
 	// A plain number is milliseconds since 1970. But a small one is more probably an age without its unit, so numbers below 1e11
-	// (March 1973) are rejected. 0 is allowed, and means "since the beginning".
+	// (March 1973) are rejected. 0 is allowed, and means "since the beginning". JSON numbers are exact up to 53 bits.
 	if ms, err := strconv.ParseUint(text, 10, 53); err == nil {
 		return time.UnixMilli(int64(ms)), ms == 0 || ms >= 1e11
 	}
+	// time.ParseDuration knows no days. The limit of 16 bits keeps them within the range of a Duration.
 	if number, ok := strings.CutSuffix(text, "d"); ok {
 		days, err := strconv.ParseUint(number, 10, 16)
 		return now.Add(direction * time.Duration(days) * 24 * time.Hour), err == nil

@@ -23,7 +23,7 @@ type Command struct {
 const (
 	demoLease      = 1500 * time.Millisecond // of a host that is killed or paused: the demo waits for its end
 	finishingLease = 15 * time.Second        // of the other hosts
-	demoWindow     = 30 * time.Second
+	demoWindow     = 30 * time.Second        // how long a run without a lease waits for another host
 	// intoStep is how long a step has been running when its host is killed or paused.
 	intoStep = 400 * time.Millisecond
 )
@@ -58,34 +58,34 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 func (d *scenario) takenOver(ctx context.Context) error {
 	killed := demoRun{id: "killed", thread: "t-killed", window: demoWindow}
 	d.heading("A host is killed in the middle of a tool call")
-	a, err := d.untilStep(ctx, killed, "host A", didTool)
+	first, err := d.untilStep(ctx, killed, "host A", didTool)
 	if err != nil {
 		return err
 	}
-	b, err := d.replaceHost(ctx, killed, a, syscall.SIGKILL, "host B")
+	second, err := d.replaceHost(ctx, killed, first, syscall.SIGKILL, "host B")
 	if err != nil {
 		return err
 	}
-	if err := d.checkTakeover(ctx, killed.id, a, b); err != nil {
+	if err := d.checkTakeover(ctx, killed.id, first, second); err != nil {
 		return err
 	}
 
 	paused := demoRun{id: "paused", thread: "t-paused", window: demoWindow}
 	d.heading("A host is paused in the middle of a reply, and wakes when another has finished its run")
-	if a, err = d.untilStep(ctx, paused, "host C", didReply); err != nil {
+	if first, err = d.untilStep(ctx, paused, "host C", didReply); err != nil {
 		return err
 	}
-	if b, err = d.replaceHost(ctx, paused, a, syscall.SIGSTOP, "host D"); err != nil {
+	if second, err = d.replaceHost(ctx, paused, first, syscall.SIGSTOP, "host D"); err != nil {
 		return err
 	}
-	if err := a.signal(syscall.SIGCONT); err != nil {
+	if err := first.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	d.say(a.name, "wakes (SIGCONT) and continues its reply")
-	if err := d.until(ctx, "the refusal of the paused host", a.has(wasFenced)); err != nil {
+	d.say(first.name, "wakes (SIGCONT) and continues its reply")
+	if err := d.until(ctx, "the refusal of the paused host", first.has(wasFenced)); err != nil {
 		return err
 	}
-	return d.checkTakeover(ctx, paused.id, a, b)
+	return d.checkTakeover(ctx, paused.id, first, second)
 }
 
 // replaceHost kills or pauses the host of a run with a signal, and starts a new host. It returns the new host when that has finished
@@ -104,7 +104,8 @@ func (d *scenario) replaceHost(ctx context.Context, r demoRun, first *demoHost, 
 	return second, d.until(ctx, name+" to finish", second.has(didFinish))
 }
 
-// untilStep starts a host, follows its run, and waits until a step has been running for intoStep.
+// untilStep starts a host, follows its run, and waits until a step has been running for intoStep. step is what the host reports
+// when it begins that step: didTool or didReply.
 func (d *scenario) untilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
 	r.stoppedIn = step
 	a, err := d.host(ctx, name, r)

@@ -13,8 +13,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// This file writes one recording into the cluster. It finds or creates the run, and appends the events that are missing. So an
-// import can be repeated after any failure.
+// This file writes one recording, which is one run in an imported file, into the cluster. It finds or creates the run, and
+// appends the events that are missing. So an import can be repeated after any failure.
 
 // The lease of a run that is being imported. The run has no takeover window, so it is never offered to hosts. The lease
 // is as long as possible, because an import that was killed can continue the run only until it expires.
@@ -41,8 +41,8 @@ type load struct {
 // run finds or creates the recording's run, and appends the events that it does not have yet.
 func (l *load) run(ctx context.Context) error {
 	for n := range maxNames {
-		names := l.names(n)
-		run, err := l.findOrCreate(ctx, names)
+		chosen := l.names(n)
+		run, err := l.findOrCreate(ctx, chosen)
 		// The id belongs to a deleted run, or somebody has just created a run with it. Try the next id.
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunExists) {
 			continue
@@ -51,10 +51,10 @@ func (l *load) run(ctx context.Context) error {
 			return err
 		}
 		// The id belongs to a run that was not imported from this recording.
-		if origin, _ := event.ImportOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != names.thread {
+		if origin, _ := event.ImportOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != chosen.thread {
 			continue
 		}
-		events := l.rec.eventsAs(names)
+		events := l.rec.eventsAs(chosen)
 		l.result.RunID, l.result.ThreadID = run.RunID, run.ThreadID
 		if !run.Ended {
 			return l.write(ctx, run, events)
@@ -71,34 +71,35 @@ func (l *load) run(ctx context.Context) error {
 // names returns the ids for attempt n. The run ids are ID, ID-DIGEST, ID-DIGEST-2, ID-DIGEST-3 and so on. They depend only on the
 // recording, so that a later import tries the same ones.
 func (l *load) names(n int) ids {
-	names := l.wanted
+	chosen := l.wanted
 	if n > 0 {
-		names.run += event.RunID("-" + l.origin.Digest[:8])
+		chosen.run += event.RunID("-" + l.origin.Digest[:8])
 	}
 	if n > 1 {
-		names.run += event.RunID("-" + strconv.Itoa(n))
+		chosen.run += event.RunID("-" + strconv.Itoa(n))
 	}
 	// Without a recorded thread, the run gets a thread of its own. Two files with the same name or run id must not share one.
 	if l.rec.thread == "" {
-		names.thread = event.ThreadID(names.run)
+		chosen.thread = event.ThreadID(chosen.run)
 	}
 	// A run that names itself as its parent begins a new branch of its thread. This must stay so under another id.
 	if l.rec.parent != "" && l.rec.parent == l.rec.run {
-		names.parent = names.run
+		chosen.parent = chosen.run
 	}
-	return names
+	return chosen
 }
 
 // findOrCreate reads first, because a creation with a holder would acquire the open run of a host.
-func (l *load) findOrCreate(ctx context.Context, names ids) (event.Run, error) {
-	run, err := l.cl.Run(ctx, names.run, client.View{Read: client.Read{Linearizable: true}})
+func (l *load) findOrCreate(ctx context.Context, chosen ids) (event.Run, error) {
+	run, err := l.cl.Run(ctx, chosen.run, client.View{Read: client.Read{Linearizable: true}})
 	if !errors.Is(err, event.ErrRunNotFound) {
 		return run, err
 	}
 	n := client.NewRun{
-		RunID: names.run, ThreadID: names.thread, ParentRunID: names.parent, Started: new(false),
+		RunID: chosen.run, ThreadID: chosen.thread, ParentRunID: chosen.parent, Started: new(false),
 		Holder: holder, LeaseMs: leaseMs, TakeoverMs: new(int64(0)), IdempotencyKey: l.origin.Digest,
 	}
+	// The recording breaks AG-UI's rules for the order of events, so a strict run would reject it.
 	if l.rec.violation != nil {
 		n.Grammar = event.GrammarLenient
 	}
@@ -113,7 +114,8 @@ func (l *load) findOrCreate(ctx context.Context, names ids) (event.Run, error) {
 // a takeover window of 0, so that the cluster closes the run.
 func (l *load) write(ctx context.Context, run event.Run, events []event.Event) error {
 	err := l.append(ctx, run, events)
-	// The run is complete. Or the error is not about the events, and the run stays open for a later import.
+	// No release is needed in two cases. All events are stored, and they have ended the run. Or the error is not about an event
+	// (no LineError), such as a lost connection, and the run stays open for a later import.
 	if err == nil && l.rec.ended || err != nil && !errors.As(err, new(*eventfile.LineError)) {
 		return err
 	}
@@ -121,7 +123,7 @@ func (l *load) write(ctx context.Context, run event.Run, events []event.Event) e
 }
 
 // append sends the events from the run's tail on. The RUN_STARTED of a recording can have decisions on interrupts, which the
-// cluster may reject. append then changes that event, and the loop sends the batch again.
+// cluster may reject. append then rewrites that event in events (changeStart), and the loop sends the batch again.
 func (l *load) append(ctx context.Context, run event.Run, events []event.Event) error {
 	for at := run.Tail; at < event.Offset(len(events)); {
 		batch := nextBatch(events[at:])
