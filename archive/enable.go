@@ -15,8 +15,9 @@ import (
 // applySettingWithin is how long [Archive.Set] waits for the leader to act on a new setting.
 const applySettingWithin = 3 * time.Second
 
-// Set changes the cluster's setting. If the archive is on afterwards, all ended runs begin to move. Besides the errors of a
-// proposal, Set returns *[event.ArchiveMismatch] and [event.ErrArchiveUnavailable] if it cannot switch the archive on.
+// Set changes the cluster's setting. If the archive is on afterwards, all ended runs begin to move to the bucket. Besides the
+// errors of a proposal, Set returns *[event.ArchiveMismatch] and [event.ErrArchiveUnavailable] if it cannot switch the archive
+// on.
 func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 	if change.Enabled != nil && *change.Enabled {
 		if err := a.checkOn(ctx); err != nil {
@@ -31,7 +32,7 @@ func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 		return result.Refusal
 	}
 	// The operator reads the status next. It should show a new conflict with another cluster at once, and no conflict that has
-	// just ended. So wait until the leader has acted on the setting.
+	// just ended. So wait until the leader has acted on the setting: it responds to Follow when it has acted on that log entry.
 	_, _ = a.callLeader(ctx, request{Follow: result.Index}) // the setting is changed in any case
 	return nil
 }
@@ -57,6 +58,7 @@ func (a *Archive) Admit(ctx context.Context, id, raftAddr string) error {
 	if err := a.Log.ReadIndex(ctx); err != nil {
 		return err
 	}
+	// The node needs the bucket also while the archive is off, if the bucket still has packs (objects with archived runs).
 	if s := a.State.Archive(); !s.Enabled && !hasPacks(s) {
 		return nil
 	}

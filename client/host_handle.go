@@ -35,7 +35,7 @@ type Handle struct {
 	c   *Client
 	run event.Run
 
-	skippedMs *int64 // see [Handle.SkippedMs]
+	skippedMs *int64 // how far tests had moved the node's clock: see [Handle.SkippedMs]
 
 	// ctx belongs to the run, like the context of a request in net/http. It lives longer than a single call.
 	ctx    context.Context
@@ -46,7 +46,7 @@ type Handle struct {
 
 	confirmed atomic.Pointer[time.Time] // when the last request was sent whose response has confirmed the lease
 
-	proxyGuard proxyGuard
+	proxyGuard proxyGuard // tracks writes without a response from runlog, which a proxy may be blocking
 
 	// writeToken is a lock for the writes, for which a caller can stop waiting when its context ends.
 	writeToken chan struct{} // contains a token while no write is in progress
@@ -118,8 +118,9 @@ func (c *Client) Takeover(ctx context.Context, id event.RunID, t Takeover) (*Han
 	return c.newHandle(ctx, run, requestedAt, requestedAt).withSkips(skippedMs), nil
 }
 
-// newHandle makes the handle of a lease. acquired sets the time of the first renewal. requestedAt is the earliest time at
-// which the lease can have begun. A request that waits gets its lease later.
+// newHandle makes the handle of a lease. requestedAt is when the request for the lease was sent, so the lease cannot be older.
+// acquired is the estimated start of the lease, from which the first renewal is timed. It is later if a claim has waited for a
+// run.
 func (c *Client) newHandle(ctx context.Context, run event.Run, acquired, requestedAt time.Time) *Handle {
 	h := &Handle{c: c, run: run, writeToken: make(chan struct{}, 1)}
 	h.writeToken <- struct{}{}

@@ -37,7 +37,7 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 		count = 3
 	}
 	for timeout := firstProbe; sleep.For(ctx, betweenProbes) == nil; {
-		at := c.current.Load()
+		at := c.current.Load() // the index of the server that gets the requests now
 		var probes sync.WaitGroup
 		var silences atomic.Int32
 		for range count {

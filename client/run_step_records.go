@@ -13,7 +13,7 @@ import (
 // continue a run.
 
 // StepRecords reads all step records of a run, oldest first. The Raw of each one is the whole RAW event. The
-// credential needs the verb write.
+// credential needs the permission write.
 //
 // Until all nodes support step records, it returns [ErrUpgradePending] at once. A host must not append a step
 // record before a call has succeeded, because an old node shows step records to every reader.
@@ -40,8 +40,8 @@ type PastSteps struct {
 }
 
 // PastSteps is like [Client.StepRecords]. It also returns the steps that the run continues from earlier runs, because it
-// is a retry or an interrupt has opened again. The credential needs the verb write for those runs, too. Call it after the
-// run's RUN_STARTED is written, because the steps depend on its decisions.
+// is a retry or an interrupt has opened again. The credential needs the permission write for those runs, too. Call it after the
+// run's RUN_STARTED is written, because the decisions in that event say which interrupts the run resumes.
 //
 // Earlier is nil if the node is too old to know such steps. The next call then begins with another node. Otherwise
 // Earlier is not nil, and usually empty.
@@ -61,7 +61,8 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 		}
 		query.Set("from", from.String())
 		query.Set("limit", "10000")
-		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
+		// A node's reply that the upgrade is pending is final: the call is not retried.
+		resp, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, "/records"), query: query, repeatable: true, finalCode: codeUpgradePending})
 		if needsUpgrade(err) {
 			err = ErrUpgradePending
 		}
@@ -75,10 +76,10 @@ func (c *Client) stepRecords(ctx context.Context, id event.RunID, r Read, flags 
 			Next               event.Offset        `json:"next"`
 			Tail               event.Offset        `json:"tail"`
 			Earlier            []event.EarlierStep `json:"earlier"`
-			event.RetriedSteps                     // JSON has other names for its fields
+			event.RetriedSteps                     // its fields are at the top level of the page
 		}
 		if err == nil {
-			err = decode(a, &page)
+			err = decode(resp, &page)
 		}
 		if err != nil {
 			return PastSteps{}, fmt.Errorf("step records of run %s: %w", id, err)

@@ -6,7 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the binary encoding of a [Job], in the command that creates a run and in the result of a claim.
+// This file has the binary encoding of a [Job], in the command that creates a run and in the result of a claim. A Job has the
+// options that a run passes on to its children and retries, such as its priority.
 
 func appendJob(dst []byte, j Job) []byte {
 	w := encoding.Writer{B: dst}
@@ -28,6 +29,7 @@ func (w *wireDecoder) priority() Priority {
 	return p
 }
 
+// decodeCreateJobRun reads the format of [CreateRun] that has a Job. It is the format before it, followed by the Job.
 func decodeCreateJobRun(w *wireDecoder) Command {
 	c := decodeCreateEndingRun(w).(CreateRun)
 	c.Job = w.job()

@@ -7,6 +7,9 @@ import (
 )
 
 // This file has the state for the end of a run: timeouts, which stop it, and deferred children, which start after it has ended.
+//
+// A step of one run, the caller, can start another run, its child. That is a call. If the child ends with an interrupt, a further
+// run resumes it, and the same call goes on. The runs "above" a run are its caller, the caller's caller, and so on.
 
 // Limits for timeouts and deferred children.
 const (
@@ -28,11 +31,13 @@ const (
 // stored. The function has had its effect, so no retry runs it again.
 const CodeResultNotStored = "result_not_stored"
 
-// Ending is the part of a [Dispatch] that only clusters of [LevelEndings] have.
+// Ending has a run's timeouts, the reason why it was stopped, and the state of a deferred child. It is a part of [Dispatch],
+// which only clusters of [LevelEndings] have.
 type Ending struct {
 	// Timeout is the run's own. It begins when the first host gets the run.
 	Timeout Timeout
-	// CallTimeout is that of the call. It begins with the call, and passes to the runs that resume the child's interrupts.
+	// CallTimeout limits the call whose child this run is. It begins with the call, and passes to the runs that resume the
+	// child's interrupts.
 	CallTimeout Timeout
 	Stop        Stop
 	// Work is set if the run resumes an interrupt or is a retry. It is the run with which this chain of resumes and retries
@@ -41,7 +46,8 @@ type Ending struct {
 	// Asks says that the run is a child, and has pending interrupts. The first of them expires at ExpiresAt, or never if that is 0.
 	Asks      bool
 	ExpiresAt Time
-	// DeferOn is set for a deferred child, and for the runs that continue it. CallerStatus is set when its caller has ended.
+	// DeferOn is set for a deferred child, and for the runs that continue it. The child starts if its caller ends with one of
+	// these statuses. CallerStatus is the status with which the caller has ended, and empty before that.
 	DeferOn      StatusSet
 	CallerStatus Status
 	// Cleanups is the number of deferred children that became ready because the run had failed, was lost or was cancelled.
@@ -67,6 +73,8 @@ func (t Timeout) Begun(now Time) Timeout {
 // FirstTimeout returns the one of the two timeouts that ends first, as far as that is known.
 func (e *Ending) FirstTimeout() Timeout {
 	own, call := e.Timeout, e.CallTimeout
+	// The run's own timeout is first if the call has none, or if it has begun and ends earlier. A call's timeout has always
+	// begun.
 	if call.Ms == 0 || own.At != 0 && own.At < call.At {
 		return own
 	}

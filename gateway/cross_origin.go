@@ -23,8 +23,10 @@ type crossOrigin struct {
 // pages can use the API.
 func NewSecureServer(h http.Handler, logger *slog.Logger, origins ...Origin) *http.Server {
 	s := NewServer(h, logger)
+	// crossOrigin replaces the guard of NewServer, which checks origins on loopback. Only that guard needs the BaseContext.
 	s.Handler, s.BaseContext = &crossOrigin{h, origins}, nil
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		// Connected gives each connection a cache for its credential.
 		return access.Connected(connContext(ctx, c))
 	}
 	return s
@@ -72,11 +74,12 @@ func allowAnyOrigin(h http.Header, r *http.Request) *http.Request {
 	response.AllowPages(h, "")
 	origins := r.Header["Origin"]
 	if len(origins) == 0 && r.Method == http.MethodPost {
-		// No web page has sent this POST, and no cache gives its response to one. So save the bytes of this long header.
+		// No web page has sent this POST, and no cache passes the response to a POST on to a page. So omit this long header.
 		delete(h, "Access-Control-Expose-Headers")
 	}
-	// With --transition, the node still serves requests without a credential. The mark keeps a page of another site from
-	// reading those responses. Streams are exempt, because a node without access control shows them to all pages, too.
+	// While access control is being turned on (--transition), the node still serves requests without a credential. A page of
+	// another site must not read those responses, so ForeignPage marks its request. Streams are exempt, because a node without
+	// access control shows them to all pages, too.
 	if len(origins) > 0 && !isLoopbackOrigin(origins[0]) && !streams.IsPath(r.URL.Path) {
 		return r.WithContext(access.ForeignPage(r.Context()))
 	}

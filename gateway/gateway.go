@@ -14,15 +14,15 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 )
 
-// Gateway is the HTTP API of one node, as an http.Handler. It routes requests to the resources of the API and
-// turns their errors into problems.
+// Gateway is the HTTP API of one node, as an http.Handler. It routes requests to the resources of the API, each of which is a
+// group of routes. It turns their errors into problems, which are error responses in JSON (RFC 9457).
 type Gateway struct {
 	resources  []resource
 	logger     *slog.Logger
 	metrics    *metrics
 	onResponse func(r *http.Request, route string, status int)
-	onIgnored  func(route, names string)
-	access     *access.Checker // nil: everybody may do everything
+	onIgnored  func(route, names string) // see Config.OnIgnored
+	access     *access.Checker           // nil: everybody may do everything
 
 	plain      http.Handler // Gin
 	compressed http.Handler // Gin behind gzip and zstd
@@ -65,7 +65,7 @@ func New(cfg Config) (*Gateway, error) {
 
 // ServeHTTP serves one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r = withSentPath(w, r)
+	r = withSentPath(w, r) // a proxy can have decoded a "%2F" in an id
 	next := g.plain
 	if wantsCompression(r) {
 		next = g.compressed
@@ -90,7 +90,7 @@ func (g *Gateway) DismissReadersWhile(stale func() bool) { g.live.DismissWhile(s
 
 // newEngine returns Gin with every route.
 func (g *Gateway) newEngine() (*gin.Engine, error) {
-	defer silenceGin()()
+	defer silenceGin()() // Gin would print each route. The outer call restores its mode
 	e := gin.New()
 	// Ids can contain "/", "%", "+" and any other character. So Gin matches the path segments as they were
 	// sent, and request.PathID decodes them once. Gin's own decoding would change "+" to a space.

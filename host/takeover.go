@@ -23,7 +23,8 @@ func (h *Host) takeOver(id event.RunID) {
 	if entry == nil {
 		return
 	}
-	// Retries also acquires the retry of a failed run. This agent cannot continue one, but resume must hold it to end it.
+	// A run can be the retry of a failed run. This agent cannot continue a retry, but only the holder of its lease can end it. So
+	// Retries lets this host acquire it, and resume ends it.
 	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs, Retries: true})
 	if err != nil {
 		h.activeRuns.remove(entry, err)
@@ -38,6 +39,7 @@ func (h *Host) takeOver(id event.RunID) {
 // mayTakeOver reads a run, and reports whether it needs a host and this host may work on it.
 func mayTakeOver(h *Host, id event.RunID) bool {
 	run, err := h.cfg.Client.Run(h.ctx, id, viewNow)
+	// An error of the read is handled below, after these two checks.
 	if run.Agent != "" {
 		return false // it is for the hosts that claim that name
 	}
@@ -53,15 +55,16 @@ func mayTakeOver(h *Host, id event.RunID) bool {
 	return err == nil && !run.Ended
 }
 
-// reserveAfterOthers reserves a run as soon as the other attempts of this host have failed. Such an attempt may have
-// found the lease still held, a moment before it expired. The result is nil if one has succeeded, or if the host stops.
+// reserveAfterOthers enters a run into activeRuns, so that only one goroutine of this host tries to acquire it. If another one is
+// trying already, it waits until that attempt has failed. Such an attempt may have found the lease still held, a moment before it
+// expired. The result is nil if another attempt has succeeded, or if the host stops.
 func (h *Host) reserveAfterOthers(id event.RunID) *activeRun {
 	for !h.stopping.Load() && h.ctx.Err() == nil {
 		entry, free := h.activeRuns.reserve(id)
 		if free {
 			return entry
 		}
-		if entry.wait(h.ctx) == nil {
+		if entry.wait(h.ctx) == nil { // the other attempt has acquired the run
 			break
 		}
 	}
@@ -75,12 +78,13 @@ var errRetry = errors.New("this agent cannot continue a failed run; send it a ne
 
 // mayExecute returns nil if the agent may work on a run. Without AcceptRuns, a host must have created the run.
 func (h *Host) mayExecute(run event.Run) error {
-	s := h.sessions.get(run.ThreadID)
-	if _, err := h.records.load(h.ctx, s); err != nil || h.cfg.AcceptRuns {
+	threadSession := h.sessions.get(run.ThreadID)
+	// Load the stored record of the thread's ACP session. fromHost checks the run's signature with the session's key.
+	if _, err := h.records.load(h.ctx, threadSession); err != nil || h.cfg.AcceptRuns {
 		return err
 	}
 	in, err := inputOf(h.ctx, h.cfg.Client, run.RunID)
-	if err == nil && !s.fromHost(run, in) {
+	if err == nil && !threadSession.fromHost(run, in) {
 		err = errOtherClientsRun
 	}
 	return err
@@ -99,11 +103,12 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 		return
 	}
 	if err == nil {
-		// Check the creator again. A prompt comes here without takeOver if its run exists already, and another client can have
-		// created a run with the id that this prompt gets.
+		// Check the creator, because not all runs come from takeOver. When the host creates the run for a prompt and finds that
+		// it exists already, it calls resume, too. Another client can have created a run with that id.
 		err = h.mayExecute(run)
 	}
-	// A background run has what the agent did without a prompt, so there is no request to finish.
+	// A background run has what the agent did without a prompt, so there is no request to finish. The exception is a run that
+	// brings the decision on an interrupt (Answers).
 	background := isBackgroundRun(run) && !runProgress.input.Answers()
 	if err == nil && !background && !givesUp(&h.cfg, run, runProgress) {
 		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", runProgress.agentGotInput)
@@ -129,7 +134,7 @@ func (h *Host) abandon(run *heldRun, background bool) error {
 	switch {
 	case err != nil:
 		h.log.Warn("the calls of a run that ends are not marked as interrupted", "run", run.id(), "error", err)
-	case run.ctx.Err() != nil:
+	case run.ctx.Err() != nil: // the run was cancelled, or another host has it
 		run.endAfterStop()
 		return nil
 	case background && run.scribe.CutOff() == "":

@@ -12,9 +12,10 @@ import (
 type PageQuery struct {
 	// Turns is the number of newest turns, at least 1.
 	Turns int
-	// Before is the Next of a page. This page ends where that one begins.
+	// Before asks for older turns. It is the Next of a page that the caller has, and the result ends where that page begins.
 	Before string
-	// From is the Next of a page. This page begins where that one does. Turns counts only if the history has lost that turn.
+	// From reads a page again. It is the Next of a page that the caller has, and the result begins where that page begins. Turns
+	// then counts only if the history has lost the turn that From names.
 	From string
 }
 
@@ -46,6 +47,7 @@ func (l HistoryList) Page(q PageQuery) (Page, error) {
 	if first <= 0 {
 		return Page{HistoryList: HistoryList{l.messages[:starts[end]]}}, nil
 	}
+	// Omitted is the index of the page's first message, and Next is the cursor of the turn before it.
 	return Page{HistoryList{l.messages[starts[first]:starts[end]]}, starts[first], cursors[first-1]}, nil
 }
 

@@ -46,13 +46,15 @@ func appendMerged(dst, target, patch []byte) []byte {
 	}
 	changes := objectOf(patch)
 	dst = append(dst, '{')
-	mark := len(dst)
+	afterBrace := len(dst)
 	comma := func() {
-		if len(dst) > mark {
+		if len(dst) > afterBrace {
 			dst = append(dst, ',')
 		}
 	}
 	old := objectOf(target)
+	// First the old fields, which the patch keeps, changes, or removes with null. A field's key is for comparing, and its name
+	// is the JSON text, with quotes.
 	for _, m := range old.fields {
 		change := changes.get(m.key)
 		if change != nil && scan.IsNull(change.raw) {
@@ -66,6 +68,7 @@ func appendMerged(dst, target, patch []byte) []byte {
 			dst = appendMerged(dst, m.value.raw, change.raw)
 		}
 	}
+	// Then the fields that only the patch has.
 	for _, m := range changes.fields {
 		if old.get(m.key) != nil || scan.IsNull(m.value.raw) {
 			continue

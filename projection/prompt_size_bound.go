@@ -21,6 +21,7 @@ type providerMeasure interface {
 // Most conversations are far below their limit, and measuring them costs more than writing them.
 func surelyFit(w providerMeasure, groups []messageGroup, room int) bool {
 	for _, g := range slices.Backward(groups) {
+		// pinnedChars is the size of what is sent in any case, such as the files of the newest user message. mostChars lacks it.
 		if room -= w.mostChars(g) + g.pinnedChars; room < 0 {
 			return false
 		}
@@ -36,5 +37,5 @@ func (w providerWriter) mostChars(g messageGroup) (n int) {
 		}
 		n += 3*m.size() + framingChars*(1+len(m.calls)) // a text can triple: \b can become \u0008
 	}
-	return n + g.noteChars
+	return n + g.noteChars // the room for the notes that a prompt adds after the group
 }

@@ -16,8 +16,8 @@ type RunSummary struct {
 	waiting     []CallKey // calls without a result
 }
 
-// CallKey is the hash of a call's id, without what [uniqueIDs] adds to an id that is used again. A call and its result in a
-// later run then have the same key, whichever form of the id they use. It is persisted.
+// CallKey is the hash of a tool call's id. If an id is used again, [uniqueIDs] adds a suffix to it, which the hash leaves out.
+// A call and its result in a later run then have the same key, with or without the suffix. It is persisted.
 type CallKey uint64
 
 func callKey(id string) CallKey { return CallKey(hashID(callIDs, withoutSuffix(id))) }
@@ -28,7 +28,7 @@ type LateResult struct {
 	Call                CallKey
 	Failed, Interrupted bool
 	// TookMs is how long the step of the tool ran, if Timed is set. The wait for the user is no part of it. An encoded
-	// summary has neither.
+	// summary has neither Timed nor TookMs.
 	Timed  bool
 	TookMs int64
 }
@@ -114,7 +114,8 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	return s, nil
 }
 
-// ThreadSummary is the summary of the first runs of a thread. The zero value has no runs. A value never changes.
+// ThreadSummary sums up a thread's runs, from the first up to some run: see [ThreadSummary.With]. The zero value has no runs.
+// A value never changes.
 type ThreadSummary struct {
 	event.Summary
 	hasUserTitle bool // the title is from a user's message

@@ -42,6 +42,7 @@ func (t *Tally) Waits() bool { return len(t.waiting) > 0 }
 
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
+	// overhead is the approximate size of a struct without its texts. A CallKey has 8 bytes, and a LateResult 24.
 	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*len(t.waiting) + 24*len(t.Late)
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
@@ -64,7 +65,7 @@ type Tallier struct {
 	lateResults        []LateResult
 	lateDurations      map[CallKey]int64  // how long the tools for calls of earlier runs ran
 	usage              []event.ModelUsage // of the terminal event
-	spent              Spending
+	spent              Spending           // the tokens in the step records
 }
 
 // NewTallier returns the tallier of a run without events.
@@ -117,8 +118,8 @@ func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
 	case event.TypeRunFinished, event.TypeRunError:
 		t.usage = usageOf(f.get(fUsage))
 	}
-	t.tools.ids.apply(&f)
-	f.drop(fDelta) // a tally needs neither arguments nor results
+	t.tools.ids.apply(&f) // keeps the ids of calls unique, if the run uses one again
+	f.drop(fDelta)        // a tally needs neither arguments nor results
 	f.drop(fContent)
 	t.tools.apply(&f, now)
 }
@@ -135,7 +136,7 @@ func (t *Tallier) finishTitles() {
 }
 
 // concernsCalls reports whether an event can change which calls the run has. The most frequent events can do so only by
-// ending a stream of chunks.
+// ending a call or a message that is being sent as CHUNK events, because those have no end event of their own.
 func (t *Tallier) concernsCalls(typ event.Type) bool {
 	switch typ {
 	case event.TypeRaw:
@@ -149,7 +150,7 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 // recordLateResult records a result if it belongs to a call of an earlier run.
 func (t *Tallier) recordLateResult(f *eventFields) {
 	id := string(f.key(fToolCallID))
-	// The run has neither made the call, nor withdrawn it.
+	// The result is late unless this run has made the call. That includes a call that the run has withdrawn from its transcript.
 	if call := t.tools.ids.call(id); t.tools.byID[call] == nil && !t.tools.ids.withdrawn[hashID(callIDs, call)] {
 		meta := f.get(fMetadata)
 		t.lateResults = append(t.lateResults, LateResult{Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true"})
@@ -173,6 +174,7 @@ func (t *Tallier) recordLateToolDuration(raw []byte) {
 	if err != nil || t.tools.byID[t.tools.ids.call(id)] != nil {
 		return
 	}
+	// Below 2^53, a float64 has each whole number, and the conversion cannot overflow.
 	if ms, err := strconv.ParseFloat(string(scan.Member(record, "tookMs")), 64); err == nil && ms >= 0 && ms < 1<<53 {
 		put(&t.lateDurations, callKey(id), max(t.lateDurations[callKey(id)], int64(ms))) // a call can have both kinds of step
 	}
@@ -196,7 +198,7 @@ func (t *Tallier) recordInputResults(f *eventFields) {
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
 		switch m := readListed(v); m.role {
 		case roleAssistant:
-			results = results[:0]
+			results = results[:0] // only the results after the last reply are new
 		case roleTool:
 			results = append(results, v)
 		}

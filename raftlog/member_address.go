@@ -10,14 +10,14 @@ import (
 	"github.com/runlog/runlog/internal/address"
 )
 
-// This file keeps the stored addresses of the members right. It follows a single node to its new address, and checks the
-// addresses when a node joins or moves.
+// This file keeps the stored addresses of the members right. In a cluster of one node, it stores that node's new address. It also
+// checks the addresses when a node joins or moves.
 
 // storeOwnAddress stores this node's present address, if it is the only member. In a larger cluster, a node must ask
 // with [Node.AddNode], because its directory could be the copy of one that is in use. The caller has the membership's lock.
 func (m *membership) storeOwnAddress(ctx context.Context) error {
 	conf, index, err := m.currentConfiguration()
-	// An address for all interfaces, such as 0.0.0.0, is not stored either.
+	// Store nothing if there are other members, if the address is unchanged, or if it stands for all interfaces, as 0.0.0.0 does.
 	if err != nil || len(conf.Servers) != 1 || conf.Servers[0].Address == m.address || address.Any(string(m.address)) {
 		return err
 	}
@@ -32,10 +32,10 @@ func (m *membership) storeOwnAddress(ctx context.Context) error {
 // checkMove rejects the new address of a member while another process responds as that member at the old one. moved is
 // the identity at the new address. Both addresses can lead to one process, as a name and its IP address do.
 func (m *membership) checkMove(ctx context.Context, old raft.ServerAddress, moved *Greeting) error {
-	there, err := m.peerIdentity.identify(ctx, old)
+	atOldAddress, err := m.peerIdentity.identify(ctx, old)
 	// DirID names a data directory and all its copies, and Instance names one process. The move is fine if the old address does
 	// not respond, has another node, or has the very process that moves.
-	if err != nil || there.DirID != moved.DirID || there.Instance == moved.Instance {
+	if err != nil || atOldAddress.DirID != moved.DirID || atOldAddress.Instance == moved.Instance {
 		return nil
 	}
 	return rejectChange("node %s still runs at %s, with another copy of this data directory. To move a node, stop it before you copy its directory. "+

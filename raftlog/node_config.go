@@ -54,14 +54,14 @@ type Config struct {
 	State State
 
 	// HeartbeatTimeout is how long a follower waits for its leader, and ElectionTimeout how long a candidate waits for
-	// votes. The default is 500 ms for each.
+	// votes. The default of HeartbeatTimeout is 500 ms, and that of ElectionTimeout is HeartbeatTimeout.
 	HeartbeatTimeout, ElectionTimeout time.Duration
-	// CommitTimeout is how often an idle leader repeats what is committed. Only a follower that has missed an
-	// announcement waits for this. The default is 100 ms.
+	// CommitTimeout is how often an idle leader repeats what is committed. Only a follower that has missed the leader's first
+	// message about a commit waits for this. The default is 100 ms.
 	CommitTimeout time.Duration
 	// HoldFor is how long a proposal or a read index waits for a leader. The default is 10 s.
 	HoldFor time.Duration
-	// MinLease is the shortest possible lease. The leader checks the leases more often if it is shorter. The default
+	// MinLease is the shortest possible lease. The shorter MinLease is, the more often the leader checks the leases. The default
 	// is 1 s; tests use less.
 	MinLease time.Duration
 	// MaxPending and MaxPendingBytes limit the proposals without a result, in commands and encoded bytes. Beyond these
@@ -86,8 +86,9 @@ type Config struct {
 	Disk func() diskspace.Reading
 	// ScrubInterval is how often everything on disk is read and checked. 0: never.
 	ScrubInterval time.Duration
-	// EraseAfter is how long after a deletion the node begins to remove the content from its files. It adds up to a sixth
-	// of this time. The default is 6 hours, with which the documented time limit holds; tests use less.
+	// EraseAfter is how long after a deletion the node begins to remove the content from its files. Each node waits up to a sixth
+	// longer, at random, so that the nodes rarely erase together. The default is 6 hours, with which the documented time limit
+	// holds; tests use less.
 	EraseAfter time.Duration
 
 	// Logger receives the logs of this package and of Raft. If it is nil, there are no logs.
@@ -98,7 +99,8 @@ type Config struct {
 	// any goroutine and must not wait for Close.
 	Fatal func(error)
 
-	// OnTraced gets what other nodes send with [Node.ShareTraced]. It can be nil, and must return at once.
+	// OnTraced gets what other nodes send with [Node.ShareTraced]: which events a request with an OpenTelemetry trace has
+	// written. It can be nil, and must return at once.
 	OnTraced func(Traced)
 	// Answer handles the requests that nodes send with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after
 	// Open has made the node, and can be called from several goroutines.
@@ -109,7 +111,7 @@ type Config struct {
 
 	// Network replaces the TCP listener on RaftAddr in tests.
 	Network Network
-	// WrapLogStore wraps the log store below its guard, so that tests can inject faults.
+	// WrapLogStore wraps the log store, so that tests can inject faults. The node's own checks (package guard) see these faults.
 	WrapLogStore func(raft.LogStore) raft.LogStore
 	// WrapVotes does the same for the store of term and vote.
 	WrapVotes func(raft.StableStore) raft.StableStore
@@ -201,7 +203,7 @@ func (c Config) raftConfig() *raft.Config {
 	// Snapshots depend on bytes (disk_compaction.go). Raft's own trigger only limits the number of entries between them.
 	rc.SnapshotThreshold = entriesPerSnapshot
 	rc.SnapshotInterval = 30 * time.Second
-	rc.TrailingLogs = 10240
+	rc.TrailingLogs = 10240 // a first value: disk_compaction.go replaces it with one that follows from TrailingBytes
 	rc.NoLegacyTelemetry = true
 	// A leader that is removed gives leadership to another node first. A removed node keeps running, so that it can
 	// report this.

@@ -23,7 +23,7 @@ var errNewerLevel = errors.New("the cluster has reached a level that this build 
 type replayState struct {
 	*fsm.Machine
 	dir     string
-	objects downloads
+	objects downloads // local copies of the bucket's objects
 	decoder *logDecoder
 
 	base          baseName
@@ -47,7 +47,7 @@ func openBase(ctx context.Context, objects downloads, cluster string, base baseN
 	}
 	defer func() {
 		if err != nil {
-			os.RemoveAll(dir) // the caller removes the whole directory later
+			os.RemoveAll(dir) // a failure does no harm: the caller removes objects.dir later
 		}
 	}()
 	cfg := fsm.Config{Dir: dir, Fatal: func(error) {}} // after a failure, Apply panics or Flush fails
@@ -71,7 +71,7 @@ func openBase(ctx context.Context, objects downloads, cluster string, base baseN
 func (r *replayState) close() {
 	r.decoder.close()
 	if !r.broken {
-		r.Close() // nobody needs what it could not write
+		r.Close() // its error does not matter, because the files are removed
 		os.RemoveAll(r.dir)
 	}
 }
@@ -184,7 +184,7 @@ func checkLogObject(objects downloads, name logName) error {
 	return nil
 }
 
-// write writes the state as a backup file that points to the packs.
+// write writes the state as a backup file. For archived runs, that has no events, but pointers to their objects in the bucket.
 func (r *replayState) write(ctx context.Context, w io.Writer) error {
 	return r.Base(ctx, w, r.secure)
 }

@@ -12,37 +12,38 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A base is a copy of the state, from which a restore begins. The shipper writes one when its caller asks for it, and
-// whenever the log objects after the newest base have a gap.
+// The continuous backup has bases and log objects. A base is a copy of the state, from which a restore begins. A log object has
+// a range of Raft entries, which the restore then applies. The [Shipper] uploads both. It writes a base when its caller asks for
+// one, and whenever the log objects after the newest base have a gap, because a restore cannot get past a gap.
 
 // WriteBase writes a base, unless the two newest bases both contain the present state ([Status.Settled]).
 func (s *Shipper) WriteBase(ctx context.Context) error {
 	return s.writeBaseIf(ctx, func() bool { return !s.Status().Settled })
 }
 
-// freeRepairs is how many bases can close gaps in quick succession. After that, each one waits for maxPause. So a bucket
-// that loses objects all the time does not get one base after the other.
+// freeRepairs is how many bases can close gaps in quick succession. After that, there is one in each maxPause*Config.Interval,
+// which is a minute by default. So a bucket that loses objects all the time does not get one base after the other.
 const freeRepairs = 8
 
 // repairGaps writes a base whenever the backup needs one, until ctx ends.
 func (s *Shipper) repairGaps(ctx context.Context) {
-	every := maxPause * s.cfg.Interval
-	// allowed is the earliest time of the next repair. It works like a token bucket with freeRepairs tokens: each repair moves it
-	// forward by one interval, and it lags behind the present by at most freeRepairs intervals.
-	for allowed := (time.Time{}); ctx.Err() == nil; {
+	timePerRepair := maxPause * s.cfg.Interval
+	// nextAllowed is the earliest time of the next repair. It works like a token bucket with freeRepairs tokens: each repair
+	// moves it forward by timePerRepair, and it lags behind the present by at most freeRepairs times that.
+	for nextAllowed := (time.Time{}); ctx.Err() == nil; {
 		needed := false
 		err := s.writeBaseIf(ctx, func() bool { needed = s.progress.needsBase(); return needed })
 		recordAttempt(ctx, s.cfg.Logger, s.progress, &s.progress.baseErr, "bases", err)
-		s.repairPause.after(ctx, err)
+		s.repairPause.after(ctx, err) // backs off if the attempt has failed
 		if err != nil {
 			continue
 		}
 		if needed {
-			allowed = latest(allowed, time.Now().Add(-freeRepairs*every)).Add(every)
+			nextAllowed = latest(nextAllowed, time.Now().Add(-freeRepairs*timePerRepair)).Add(timePerRepair)
 		}
 		select {
-		case <-s.progress.gap:
-			s.repairPause.until(ctx, allowed)
+		case <-s.progress.gap: // there may be a new gap
+			s.repairPause.until(ctx, nextAllowed)
 		case <-ctx.Done():
 		}
 	}
@@ -55,7 +56,7 @@ func (s *Shipper) writeBaseIf(ctx context.Context, wanted func() bool) error {
 		return err
 	}
 	defer s.basesLock.release()
-	// If the status already rests on a listing, it is enough to decide that no base is needed.
+	// wanted looks at what the shipper knows of the backup. If it has listed the backup before, a "no" needs no new listing.
 	if s.Status().Listed && !wanted() {
 		return nil
 	}
@@ -66,8 +67,8 @@ func (s *Shipper) writeBaseIf(ctx context.Context, wanted func() bool) error {
 	if err != nil {
 		return fmt.Errorf("write a base: %w", err)
 	}
-	l, err := s.survey(ctx)
-	if err == nil && !slices.Contains(l.bases, name) {
+	listing, err := s.survey(ctx)
+	if err == nil && !slices.Contains(listing.bases, name) {
 		return fmt.Errorf("the bucket has accepted %s/%s, but does not list it", s.cfg.Store, name.key())
 	}
 	return err

@@ -19,24 +19,24 @@ var ErrOtherHistory = errors.New("the backup in the bucket has entries that this
 // Resume finds the end of the backup, where [Shipper.Run] continues. It only reads. It fails with [ErrOtherHistory] if
 // the backup does not fit this node's log.
 func (s *Shipper) Resume(ctx context.Context) error {
-	index, _ := s.cfg.State.StateHash()
+	appliedIndex, _ := s.cfg.State.StateHash()
 	bases, err := listBases(ctx, s.cfg.Store)
 	if err != nil {
 		return err
 	}
-	last, err := lastLog(ctx, s.cfg.Store, index)
+	newestLog, err := lastLog(ctx, s.cfg.Store, appliedIndex)
 	if err != nil {
 		return err
 	}
 	// The backup ends with the newest base (a copy of the state), or with a log object (a range of Raft entries) that reaches
 	// further. end is the index of that last entry, or 0 if the backup is empty.
 	var term uint64 // of the entry at end. 0: not known
-	end := last.last
+	end := newestLog.last
 	if n := len(bases); n > 0 && bases[n-1].index >= end {
 		info, infoErr := baseInfo(ctx, s.cfg.Store, bases[n-1])
 		end, term, err = bases[n-1].index, info.Term, infoErr
 	} else if end > 0 {
-		term, err = lastTerm(ctx, s.cfg.Store, last)
+		term, err = lastTerm(ctx, s.cfg.Store, newestLog)
 	}
 	if err == nil {
 		err = s.checkHistory(end, term)
@@ -44,13 +44,13 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Without a base, nothing can be restored. The first base will include all entries up to index, so they need no log objects.
+	// Without a base, nothing can be restored. The first base will include all applied entries, so they need no log objects.
 	if len(bases) == 0 {
-		end = index
+		end = appliedIndex
 	} else {
-		s.progress.recordEarlierEnd(end)
+		s.progress.recordEarlierEnd(end) // earlier leaders have backed up the entries up to end
 	}
-	s.cfg.Log.Keep(end + 1)
+	s.cfg.Log.Keep(end + 1) // the Raft log should not drop the entries that are shipped next
 	s.progress.continueAfter(end)
 	return nil
 }

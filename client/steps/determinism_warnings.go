@@ -39,18 +39,20 @@ func warnOnce(x *execution, mistake string, details ...any) {
 	}
 }
 
-// openNames has the context of the newest open step with each name in one scope. It has pointers, so that a step can
-// recognise its own entry also if another step has the same context.
+// openNames has, for each name, the context of the newest step that has not returned. It belongs to one scope: the agent, or
+// the function of one step. It has pointers, so that a step can recognise its own entry also if another step has the same
+// context.
 type openNames struct {
 	mu       sync.Mutex
 	contexts map[string]*context.Context
 }
 
-// watchName warns if another open step of the scope has the name of t. A step whose context has ended does not count: it has
-// lost a race, and its goroutine is about to end. The caller must call the result when t has ended.
-func watchName(ctx context.Context, t stepCall) (ended func()) {
-	// name is the step's name without its number: "model" for "model#2".
-	open, name := &t.outer.openNames, t.local[:max(strings.LastIndexByte(t.local, '#'), 0)]
+// watchName warns if another open step of the same scope has the name of step. A step whose context has ended does not count: it
+// has lost a race, and its goroutine is about to end. The caller must call the result when step has ended.
+func watchName(ctx context.Context, step stepCall) (ended func()) {
+	// step.outer is the scope that calls the step. name is the step's name there without its number: "model" for "model#2".
+	// It is empty if the name has no number.
+	open, name := &step.outer.openNames, step.local[:max(strings.LastIndexByte(step.local, '#'), 0)]
 	open.mu.Lock()
 	if open.contexts == nil {
 		open.contexts = map[string]*context.Context{}
@@ -59,7 +61,7 @@ func watchName(ctx context.Context, t stepCall) (ended func()) {
 	open.contexts[name] = &ctx
 	open.mu.Unlock()
 	if other != nil && (*other).Err() == nil && ctx.Err() == nil && name != "" {
-		warnOnce(t.outer.execution, sharedName, "step", name)
+		warnOnce(step.outer.execution, sharedName, "step", name)
 	}
 	return func() {
 		open.mu.Lock()
@@ -71,9 +73,9 @@ func watchName(ctx context.Context, t stepCall) (ended func()) {
 }
 
 // checkFields warns if JSON has dropped all fields of a result, or of its elements.
-func checkFields(t stepCall, result reflect.Type, value json.RawMessage) {
+func checkFields(step stepCall, result reflect.Type, value json.RawMessage) {
 	if bytes.Contains(value, []byte("{}")) && hidesAllFields(result, nil) {
-		warnOnce(t.outer.execution, noFields, "step", t.name(), "type", result.String())
+		warnOnce(step.outer.execution, noFields, "step", step.name(), "type", result.String())
 	}
 }
 
@@ -96,18 +98,19 @@ func hidesAllFields(t reflect.Type, around []reflect.Type) bool {
 // interrupts that the agent has raised. It reads the conversation only for a call that this host has not seen.
 func checkInterrupts(x *execution, notes []note) {
 	for _, n := range notes {
-		var q struct{ ID, ToolCallID string }
-		if json.Unmarshal(n.Interrupt, &q) != nil || q.ToolCallID == "" || x.journal.hasMade(q.ToolCallID) {
+		var interrupt struct{ ID, ToolCallID string }
+		if json.Unmarshal(n.Interrupt, &interrupt) != nil || interrupt.ToolCallID == "" || x.journal.hasMade(interrupt.ToolCallID) {
 			continue
 		}
 		if _, warned := warnings.Load(warning{x.logger, unknownCall}); warned {
 			return
 		}
+		// An earlier host or run can have made the call. So search the conversation up to this run, its branch.
 		branch, err := x.handle.Client().Branch(x.writer.ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
 		if err == nil && !slices.ContainsFunc(branch.Messages, func(m client.Message) bool {
-			return slices.ContainsFunc(m.ToolCalls, func(c client.MessageCall) bool { return c.ID == q.ToolCallID })
+			return slices.ContainsFunc(m.ToolCalls, func(c client.MessageCall) bool { return c.ID == interrupt.ToolCallID })
 		}) {
-			warnOnce(x, unknownCall, "question", q.ID, "toolCallId", q.ToolCallID)
+			warnOnce(x, unknownCall, "question", interrupt.ID, "toolCallId", interrupt.ToolCallID)
 		}
 	}
 }

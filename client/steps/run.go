@@ -42,9 +42,9 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 	return Config{}.Run(ctx, h, agent)
 }
 
-// Run calls the agent, waits for all of its steps except sleeps, inboxes and calls, and ends the run. h comes from
-// [client.Client.Start] or [client.Client.Takeover]. Nothing else may write with h, and Run closes it. To
-// continue a run from [client.Client.Retry], set Retries in those calls.
+// Run calls the agent, waits for its steps, and ends the run. It does not wait for steps that themselves only wait: for a time
+// (sleeps), a message (inboxes) or a child run (calls). h comes from [client.Client.Start] or [client.Client.Takeover]. Nothing
+// else may write with h, and Run closes it. To continue a run from [client.Client.Retry], set Retries in those calls.
 //
 // While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Steps that end
 // after this moment store nothing. Run then waits up to 5 s for the agent to return. It waits only half a second if the run
@@ -71,16 +71,17 @@ func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Co
 	return c.run(ctx, h, nil, agent)
 }
 
-// run implements Run. p is nil, unless h comes from a claim. The cluster then counts the takeovers.
-func (c Config) run(host context.Context, h *client.Handle, p *slot, agent func(context.Context) error) error {
+// run implements Run. If [Host.Serve] has claimed the run, claimSlot is the run's slot in the concurrency of that host, and the
+// cluster counts the takeovers. Otherwise claimSlot is nil, and run counts them itself.
+func (c Config) run(hostCtx context.Context, h *client.Handle, claimSlot *slot, agent func(context.Context) error) error {
 	defer h.Close()
-	ctx, stop := context.WithCancelCause(host)
-	x := newExecution(host, c, newRunWriter(ctx, h, stop), p)
+	ctx, stop := context.WithCancelCause(hostCtx)
+	x := newExecution(hostCtx, c, newRunWriter(ctx, h, stop), claimSlot)
 	defer x.close()
 	// Each of the next four calls starts something now, and returns the function that ends it. They start the timer of a
 	// drain, connect the test clock, connect a crash test, and stop the work when the run is cancelled or lost.
 	defer x.limitDrain()()
-	defer x.followSkips(h, p)()
+	defer x.followSkips(h, claimSlot)()
 	defer x.attachProbe()()
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
@@ -88,17 +89,20 @@ func (c Config) run(host context.Context, h *client.Handle, p *slot, agent func(
 	if err := x.prepare(); err != nil {
 		return x.leave(err)
 	}
-	if n := x.journal.takeovers(h.Epoch()); p == nil && n > c.maxTakeovers() {
+	if n := x.journal.takeovers(h.Epoch()); claimSlot == nil && n > c.maxTakeovers() {
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers, nil)
 	}
-	// The root scope numbers the steps that the agent calls directly.
+	// The root scope numbers the steps that the agent calls directly. Their idempotency keys come from the source, which for a
+	// retry is the run that failed first.
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
+	// caughtUp runs when the agent has called all steps that earlier hosts have called. It warns if that was slow.
 	root.order.caughtUp = x.timeReplay(began)
 	// The agent counts as running user code until it calls its first step; see running_functions.go.
 	x.uncountAgent = x.functions.begin()
+	// isolate runs the function in a goroutine of its own, and returns a channel for its error.
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
-	x.reach(probe.End, probe.Step{})
+	x.reach(probe.End, probe.Step{}) // a crash test can kill the host here
 	if err == nil {
 		// The notes have the interrupts that the agent has raised.
 		checkInterrupts(x, root.allNotes())
@@ -121,6 +125,7 @@ const warnAfter = 10 * time.Second
 
 // callAgent returns the error of the agent when no step is open any more.
 func (x *execution) callAgent(root *scope, agent func(context.Context) error) error {
+	// isolated waits for the function, and turns a panic or a runtime.Goexit into an error.
 	err := isolated(func() error {
 		ctx := root.enter(x.traceSpans.ofRun(x.writer.ctx))
 		if err := summarize(ctx, root); err != nil {
@@ -148,7 +153,8 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 // close stops the work, and waits for the goroutines of this package.
 func (x *execution) close() {
 	x.writer.close()
-	// Use up the Once, so that an agent that is still running cannot start the waiter's goroutine after the Wait.
+	// waiterOnce starts the goroutine that ends sleeps, inboxes and calls. Use it up, so that an agent that is still running
+	// cannot start that goroutine after the Wait.
 	x.waiterOnce.Do(func() {})
 	x.goroutines.Wait()
 }

@@ -27,6 +27,8 @@ import (
 //	words    a line feed, then the sorted entries, each followed by a line feed
 //	lists    uint32: the number of marks. For every markEvery-th entry a mark: its position in words, and that of its list
 //	         after the marks, uint32 each. Then for each entry its list of rows, after its length
+//
+// The marks are a sparse index: a reader can begin at the mark before an entry, and need not pass over all earlier lists.
 const (
 	magic       = "RLIX"
 	headerBytes = len(magic) + 4 + 8*sections
@@ -43,9 +45,9 @@ const (
 	sections
 )
 
-// Version names the format, and the rules by which runs become rows and words. Raise its number if the canonical form of
-// text, the texts of a run, its tally or its rows in the archive's tables change. Nodes then build their catalogs again, and
-// the leader also writes the tables again.
+// Version names the format, and the rules by which runs become rows and words. Raise its number if one of these changes: the
+// normalisation of text, which texts a run has, a run's counts for statistics (its tally), or its rows in the archive's tables
+// for SQL. Nodes then build their catalogs again, and the leader also writes the tables again.
 const Version = "3-" + norm.Version
 
 // MaxRows is the largest number of rows in a catalog.
@@ -67,7 +69,7 @@ const (
 	Listed Listing = iota
 	// Unlisted is a run with too much text. It is a candidate for every query.
 	Unlisted
-	// InPack is an archived run whose words are only in the catalog of its pack.
+	// InPack is an archived run whose words are only in the catalog of its pack, which is the object in the bucket that has it.
 	InPack
 )
 
@@ -75,10 +77,10 @@ const (
 type Row struct {
 	SID       event.SID
 	Chain     uint64 // the hash of its records
-	IDHash    uint64
+	IDHash    uint64 // the hash of its run id
 	StartedAt event.Time
-	Status    uint8
-	Withdraws bool // it has withdrawn a message or a call
+	Status    uint8 // the stored number of its event.Status
+	Withdraws bool  // it has withdrawn a message or a tool call from the transcript
 	Listing   Listing
 }
 
@@ -101,7 +103,7 @@ func (r *Row) append(b, detail []byte, end int) []byte {
 		flags |= 1
 	}
 	w.Byte(flags)
-	w.Uint64(uint64(end)<<32 | uint64(checksum(detail)))
+	w.Uint64(uint64(end)<<32 | uint64(checksum(detail))) // two uint32 fields
 	return w.B
 }
 

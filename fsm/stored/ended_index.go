@@ -35,8 +35,9 @@ func EndedKey(r *Run) []byte {
 // EndedTime returns the time by which an entry is sorted. It follows the key's kind and the part.
 func EndedTime(key []byte) event.Time { return event.Time(binary.BigEndian.Uint64(key[2:10])) }
 
-// EndedSince returns the lowest key that later flushes can add to the part [EndedByTerm], which has the runs with their own
-// retention time. Only a change of a run's retention time can add a lower key. index is the last log entry that txn has.
+// EndedSince returns the lowest key that later flushes can add to the part [EndedByTerm]. A run that ends later has its key at
+// or after the present time of the log. Only a change of a run's retention time can add a lower key. A search that is further
+// ahead goes back to this key to find the new runs. index is the last log entry that txn has.
 func EndedSince(txn *badger.Txn) (from []byte, index uint64, err error) {
 	mt, err := readMeta(txn)
 	return binary.BigEndian.AppendUint64([]byte{KeyEnded, EndedByTerm}, uint64(mt.Now)), mt.Index, err
@@ -52,7 +53,8 @@ func (w *Writer) Ended(r *Run) {
 // EndedMark is the key that says up to which run the index of ended runs is complete.
 var EndedMark = []byte{KeyEnded}
 
-// EndedProgress reports whether the index is complete. If not, from is the head at which building it continues.
+// EndedProgress reports whether the index is complete (whole). A node builds it from the stored runs, in their order. If it is
+// not complete, from says at which run the building continues.
 func (st *Store) EndedProgress() (whole bool, from []byte, err error) {
 	err = st.View(func(txn *badger.Txn) error {
 		value, found, err := badgerdb.LookUp(txn, EndedMark)

@@ -15,16 +15,21 @@ import (
 // An export is the whole replicated state, as the content of a Raft snapshot or of a backup. This file chooses its keys.
 // export_format.go has the format.
 //
-// A node also has keys that must be left out: what deleted runs have left (leftovers), and its own copies of archived runs (filter).
-// An archived run has a pointer to its position in the bucket. A "sealed" value ends with a checksum over its key and its content.
+// Two kinds of keys are left out:
+//
+//   - leftovers, which are keys of deleted runs that this node has not removed yet;
+//   - this node's own copies of archived runs. For such a run, the export has a pointer to its position in the bucket.
+//
+// Values are exported "sealed", as they are stored: each ends with a checksum over its key and its content.
 
-// Export writes the state that one transaction sees. Before that, it calls begin with the meta of this state. Of
-// archived runs it writes the pointers, and no events.
+// Export writes the state that one transaction sees. Before that, it calls begin with the [Meta] of this state, which names the
+// last applied entry. Of archived runs it writes the pointers, and no events.
 func (st *Store) Export(ctx context.Context, w io.Writer, begin func(*Meta) error) error {
 	return st.export(ctx, w, begin, nil)
 }
 
-// export is Export. With read, it writes the events of archived runs instead of their pointers.
+// export implements Export. If read is not nil, export uses it to fetch the events of archived runs from the bucket, and writes
+// them instead of the pointers.
 func (st *Store) export(ctx context.Context, w io.Writer, begin func(*Meta) error, read BlockReader) error {
 	return st.ViewWhole(func(txn *badger.Txn) error {
 		mt, err := readMeta(txn)
@@ -59,6 +64,7 @@ type exporter struct {
 	read      BlockReader // nil: the export has pointers
 }
 
+// all writes the whole content of the export.
 func (x *exporter) all(txn *badger.Txn) (err error) {
 	x.leftovers = newLeftovers(txn)
 	defer x.leftovers.close()
@@ -83,8 +89,8 @@ func (x *exporter) all(txn *badger.Txn) (err error) {
 // A run's records are stored in segments. After its end, each node merges them into larger ones under [KeyMerged], and removes the
 // old ones. So for a run whose merge is marked as complete, the export has the merged segments, under the keys of ordinary ones.
 func (x *exporter) prefix(txn *badger.Txn, kind byte) error {
-	marks := badgerdb.NewCursor(txn, KeyMerged)
-	defer marks.Close()
+	mergeMarks := badgerdb.NewCursor(txn, KeyMerged)
+	defer mergeMarks.Close()
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = []byte{kind}, false
 	it := txn.NewIterator(opt)
@@ -93,7 +99,9 @@ func (x *exporter) prefix(txn *badger.Txn, kind byte) error {
 		key := it.Item().Key()
 		omitted, err := x.filter.omits(key)
 		if kind == KeySegment && !omitted && err == nil {
-			_, omitted, err = marks.LookUp(LogKey(KeyMerged, LogOfKey(key)))
+			// Omit the old segment if its run has the mark of a complete merge. x.merged below writes the merged segments
+			// instead.
+			_, omitted, err = mergeMarks.LookUp(LogKey(KeyMerged, LogOfKey(key)))
 		}
 		if !omitted && err == nil {
 			err = x.item(txn, it.Item())
@@ -126,15 +134,16 @@ func (x *exporter) item(txn *badger.Txn, item *badger.Item) error {
 
 // merged writes merged segments under [KeySegment], sealed for that key.
 func (x *exporter) merged(txn *badger.Txn) error {
-	var mark []byte // the last one; it comes before the segments of its run, and makes them count
+	// A run's mark sorts directly before its merged segments. So their merge is complete if the last mark seen is of their run.
+	var lastMark []byte
 	return badgerdb.Scan(txn, []byte{KeyMerged}, func(key, value []byte) error {
-		// A key with only the kind and the stream id is the mark that the run's merge is complete.
+		// A key with only the kind (1 byte) and the run's stream id (16 bytes) is the mark that the run's merge is complete.
 		if len(key) == 17 {
-			mark = append(mark[:0], key...)
+			lastMark = append(lastMark[:0], key...)
 			return x.ctx.Err()
 		}
 		// The segment belongs to an unfinished merge.
-		if !bytes.Equal(key[:17], mark) {
+		if !bytes.Equal(key[:17], lastMark) {
 			return nil
 		}
 		if leftover, err := x.leftovers.has(key, value); leftover || err != nil {
@@ -143,8 +152,8 @@ func (x *exporter) merged(txn *badger.Txn) error {
 		if omitted, err := x.filter.omits(key); omitted || err != nil {
 			return err
 		}
-		as := append([]byte(nil), key...)
-		as[0] = KeySegment
-		return x.out.pair(as, badgerdb.Seal(as, append([]byte(nil), value...)))
+		segmentKey := append([]byte(nil), key...)
+		segmentKey[0] = KeySegment
+		return x.out.pair(segmentKey, badgerdb.Seal(segmentKey, append([]byte(nil), value...)))
 	})
 }

@@ -21,8 +21,8 @@ import (
 // after each restart.
 //
 // So a flush that does not fit is first written to a file, and then to the database in parts. If the node is interrupted,
-// it continues at the next start. Meanwhile, the frozen overlay hides the parts from readers that look there first.
-// Readers of only the database wait: see [badgerdb.DB.ViewWhole].
+// it continues at the next start. The overlay stays in memory until all parts are written, so readers that look there first
+// never see a partial flush. Readers of only the database wait: see [badgerdb.DB.ViewWhole].
 
 // LargeFlushFile is in the database's directory while a large flush is written.
 const LargeFlushFile = "large-flush"
@@ -31,7 +31,7 @@ const largeFlushVersion = 1
 
 // LargeFlush collects what a writer writes. It goes to the file only if it is too large for one transaction.
 type LargeFlush struct {
-	Index uint64 // the last log entry that it includes; its meta, written last, has it too
+	Index uint64 // the last log entry that it includes; the last pair, the [Meta], has it too
 	Pairs []Pair
 }
 
@@ -60,7 +60,8 @@ func (l *LargeFlush) Delete(key []byte) error {
 	return nil
 }
 
-// writeLarge writes an overlay that fits into no transaction. alive is called whenever the file or a part is on disk.
+// writeLarge writes an overlay that fits into no transaction. It reports progress with alive, whenever the file or a part is on
+// disk.
 func (s *Store) writeLarge(l *LargeFlush, alive func()) error {
 	// A store in memory does not outlive the process, so it needs no file to continue from.
 	if s.Dir() == "" {
@@ -120,12 +121,14 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 		if mt, err = readMeta(txn); err != nil {
 			return err
 		}
+		// The next commit continues the numbers of the flushes, so read the last one.
 		return s.loadFlushes(txn)
 	})
 	// The meta is the last pair. If it has the flush's index, all parts were written.
 	if err == nil && mt.Index < l.Index {
 		log.Info("finishing a large flush that was interrupted", "keys", len(l.Pairs))
-		// An earlier version can have written the file, without the two indexes of threads. So they are built again.
+		// An earlier version can have written the file, without the changes to the indexes of thread ids and of root threads. So
+		// reset the progress of these indexes, and they are built again.
 		s.threadIDs, s.roots = indexProgress{}, indexProgress{}
 		err = s.writeParts(l, func() {})
 	}
@@ -137,6 +140,7 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 
 // Encode returns the content of the file.
 func (l *LargeFlush) Encode() []byte {
+	// size is only an estimate for the buffer: 64 bytes for the header and the checksum, and 12 for a pair's lengths and flag.
 	size := 64
 	for i := range l.Pairs {
 		size += len(l.Pairs[i].Key) + len(l.Pairs[i].Value) + 12

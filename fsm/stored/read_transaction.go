@@ -9,8 +9,11 @@ import (
 // View is Badger's content at one moment: a read transaction that all readers of this moment share. Records and keys that
 // are removed later stay readable through it.
 //
-// Badger begins no transaction while it syncs a commit. So code that holds the state's lock must not begin a transaction.
-// The state always has a view ready for it.
+// Badger begins no transaction while it syncs a commit. So code that holds the lock of the state machine's state (package state)
+// must not begin a transaction. That state always has a view ready for such code.
+//
+// A view counts its users, and ends with the last one. Its creator calls [View.Retire]. Each further user calls [View.Hold]
+// and [View.Close], which also keep the store open.
 type View struct {
 	Store *Store
 	Txn   *badger.Txn // only read; Badger allows any number of readers and iterators on it

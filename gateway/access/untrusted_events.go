@@ -12,9 +12,9 @@ import (
 
 // checkFirstEvents checks the events with which the caller's new run begins, and returns those to store.
 //
-// A caller without write on the thread must not send what an agent trusts: an interrupt, a result, a step record, a
-// summary, or anything after a decision. A ticket without write usually belongs to a frontend, so it must not instruct
-// the model either: its events are marked as untrusted.
+// A caller without the permission write on the thread must not send what an agent trusts: an interrupt, a result, a step record,
+// a summary, or anything after a decision. The caller's credential is a key or a ticket, which is issued with a key. A ticket
+// without write usually belongs to a frontend, so it must not instruct the model either: its events are marked as untrusted.
 func checkFirstEvents(c *Caller, id event.RunID, thread event.ThreadID, events []event.Event) ([]event.Event, error) {
 	denied := c.Thread(event.MayWrite, thread)
 	switch {
@@ -30,6 +30,7 @@ func checkFirstEvents(c *Caller, id event.RunID, thread event.ThreadID, events [
 	// The events decide on an interrupt, and the caller would also continue the run: it sends further events now, or it
 	// may write this run and could append them later. That run gives the approved tool call its result, so only a writer
 	// of the thread may continue it.
+	// A caller can have several permissions, such as those of a ticket and of its key. It may write the run if all allow it.
 	case hasDecisions(events) && (len(events) > 1 || c.all(func(p permission) bool { return p.run(event.MayWrite, id) })):
 		return nil, denied
 	// A key belongs to a server, so its messages are trusted.
@@ -48,7 +49,7 @@ func isSummary(e event.Event) bool {
 	return ok
 }
 
-// raisesInterrupt reports whether events raise an interrupt. Only writers may do that, because a new interrupt replaces
+// raisesInterrupt reports whether events raise an interrupt (Asked). Only writers may do that, because a new interrupt replaces
 // one with the same id. Others could replace an interrupt that needs write with their own, and then decide on it.
 func raisesInterrupt(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Dialogue != nil && len(e.Header.Dialogue.Asked) > 0 })
@@ -64,7 +65,8 @@ func hasDecisions(events []event.Event) bool {
 	return false
 }
 
-// hidesDecisions reports whether a host could find a decision in the events that the cluster has not checked.
+// hidesDecisions reports whether a host could find a decision in the events that the cluster has not checked. For example, if a
+// field appears twice, JSON parsers differ in which one they keep.
 func hidesDecisions(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool { return !event.HasPlainAnswers(&e) })
 }

@@ -54,15 +54,14 @@ func New(cfg Config) (*Live, error) {
 	return l, err
 }
 
-// piecesBytes is the memory for the parts that all tails are writing.
+// piecesBytes is the memory for the pieces of all tails together. A piece is what a tail reads at once, and then writes.
 const piecesBytes = 64 << 20
 
-// Piece reserves memory for one read of a tail, and returns how many bytes the tail may read. Usually that is the parameter
-// most. If tails with slow readers have used up the budget, it is a small size that needs no reservation. Call free when
-// the data is written.
-func (l *Live) Piece(most int) (bytes int, free func()) {
-	if free, ok := l.Pieces.Take(most); ok {
-		return most, free
+// Piece reserves memory for one read of a tail, and returns how many bytes the tail may read. Usually that is maxBytes. If tails
+// with slow readers have used up the budget, it is a small size that needs no reservation. Call free when the data is written.
+func (l *Live) Piece(maxBytes int) (bytes int, free func()) {
+	if free, ok := l.Pieces.Take(maxBytes); ok {
+		return maxBytes, free
 	}
 	return SmallChunkBytes, func() {}
 }
@@ -157,7 +156,7 @@ type Writer struct {
 	Live  *Live
 	C     *gin.Context
 	rc    *http.ResponseController
-	limit time.Time // the time limit that was set for the last small write
+	limit time.Time // the write deadline that was set for the last small write
 }
 
 // errReader marks errors of writing to the reader.

@@ -27,7 +27,7 @@ type Folds struct {
 	running  chan struct{} // the slots of small folds that need only this node
 	archived chan struct{} // the slots of small folds that read the archive
 	waiting  chan struct{} // the slots of large folds that wait for memory
-	Answers  *AnswerBudget
+	Answers  *AnswerBudget // the bytes that all responses share
 	wait     time.Duration // after this time, a request no longer waits for a slot or for memory
 }
 
@@ -36,7 +36,8 @@ const (
 	maxFolds         = 16
 	maxArchivedFolds = 32
 	maxWaitingFolds  = 128
-	// copies is how often the data of a response can be in memory at once: in a checkpoint, the fold, a conversion and the response.
+	// copies is how often the data of a response can be in memory at once: in a stored state of the fold (a checkpoint), in the
+	// fold itself, in a conversion to another format, and in the response.
 	copies             = 4
 	smallResponseBytes = copies * memory.SmallBytes
 )
@@ -72,6 +73,8 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 			a.free()
 		}
 	}()
+	// The reading code finds two hooks in its context. It calls detour before it waits for the archive, and reserve for large
+	// data.
 	b, err := build(memory.WithBudget(remotewait.With(ctx, a.detour), a.reserve))
 	if err == nil {
 		err = a.resize(ctx, share{bytes: int64(cap(b))})
@@ -86,7 +89,7 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 type reservation struct {
 	folds    *Folds
 	deadline time.Time
-	share    share // protected by the budget
+	share    share // the bytes that it holds in Folds.Answers, whose lock protects this field
 
 	mu       sync.Mutex    // reads of one response can run at the same time
 	slot     chan struct{} // the semaphore in which it has a slot, or nil
@@ -94,6 +97,7 @@ type reservation struct {
 	ended    bool          // the response is built. A read that is still running must reserve nothing more
 }
 
+// enter waits for a slot in one of the semaphores, and leave gives it back.
 func (a *reservation) enter(ctx context.Context, slots chan struct{}) error {
 	select {
 	case slots <- struct{}{}:
@@ -150,6 +154,7 @@ func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 	return err
 }
 
+// resize changes the reservation's share of the budget to want. It waits for the bytes until the deadline.
 func (a *reservation) resize(ctx context.Context, want share) error {
 	if a.folds.Answers.try(&a.share, want) {
 		return nil

@@ -17,8 +17,8 @@ import (
 	"github.com/runlog/runlog/projection/words"
 )
 
-// Scanner is the part of a node's own state that reads many runs. Each call ends after about one second, and uses only
-// the runs in may.
+// Scanner is the part of a node's own state that reads many runs. Each call, a scan, ends after about one second. It uses only
+// the runs in may, which are those that the caller may read.
 type Scanner interface {
 	// Search returns one page of a search. If q.Cursor did not come from a search, the error is event.ErrBadCursor.
 	Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error)
@@ -77,6 +77,7 @@ func (api *API) search(c *gin.Context) error {
 func (api *API) stats(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	filter := filterOf(q)
+	// Without since, take the defaultPeriod that ends now, or at until if that is earlier.
 	if filter.Since == nil {
 		end := event.Time(time.Now().UnixMilli())
 		if filter.Until != nil {
@@ -110,6 +111,7 @@ func filterOf(q *request.Query) event.RunFilter {
 // and then calls read with the runs that the caller may read.
 func scan[T any](ctx context.Context, api *API, q *request.Query, thread event.ThreadID, read func(event.Readable) (T, error)) (none T, err error) {
 	fresh := replica.FreshnessOf(q)
+	// minOffset asks for a state that has an offset of one run, and a scan names no run.
 	if fresh.Offset != nil {
 		q.Fail("minOffset", "needs a run")
 	}

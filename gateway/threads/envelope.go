@@ -14,6 +14,9 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// An envelope is a thread's conversation, shortened to a size limit and in the format of a model's API, so that it can be the
+// prompt of a new run. Package projection calls the options a Packing, and the result a Rehydration.
+
 // maxEnvelopeChars is the largest size that a request can ask for. No model accepts more.
 const maxEnvelopeChars = 10_000_000
 
@@ -27,11 +30,13 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
 	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
-	// The host of a run sends the run as head, and an offset of it as at. So each of its hosts reads the same messages.
+	// The parameter head names the run with which the conversation ends, and at an offset in that run. A host sends its own run
+	// and a fixed offset. So each host of that run reads the same messages.
 	at := (*event.Offset)(r.q.Number("at"))
 	if at != nil && sel.Head == "" {
 		r.q.Fail("at", "needs head")
 	}
+	// finish reports errors in the query, and waits until this node's state is as fresh as the request requires.
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -71,7 +76,8 @@ func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.
 		return nil, err
 	}
 	roster := api.Threads.Roster()
-	packing.OlderRun = !roster.HadLifetimes(run.StartedAt)
+	packing.OlderRun = !roster.HadLifetimes(run.StartedAt) // event.LevelLifetimes has changed the rules for shortening
+	// The rules for the order of messages have changed, too. Kind chooses the transcript with the rules for this run.
 	branch, _, err := api.Runs.Fold(ctx, head, hosthistory.Kind(roster, &run), at, event.ScopeBranch)
 	return branch, err
 }
@@ -91,5 +97,5 @@ func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, f
 	}
 	dst = strconv.AppendInt(append(dst, `,"kept":`...), int64(env.Kept), 10)
 	dst = strconv.AppendInt(append(dst, `,"omitted":`...), int64(env.Omitted), 10)
-	return appendMissing(dst, t)
+	return appendMissing(dst, t) // the field missingRunId, if an earlier run of the conversation is gone
 }

@@ -12,15 +12,20 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 )
 
+// A step of one run, the caller, can start another run, its child. That is a call, and its key is the idempotency key of the
+// step. A child has a thread of its own, and its run id equals the id of that thread.
+//
 // A deferred child waits for the end of its caller, for example to clean up. This file creates such children, also for a run
 // that continues the steps of earlier runs.
 
-// deferOf reads the field defer of a call. The set is empty if the child is not deferred.
+// deferOf reads the field defer of a call. It returns the statuses of the caller's end with which the child starts. The set is
+// empty if the child is not deferred.
 func deferOf(o *request.Object) (on event.StatusSet) {
 	const statuses = "an array with one or more of completed, waiting, cancelled, failed and lost"
 	o.Nested("defer", func(d *request.Object) {
 		d.Only([]string{"on"})
 		list := d.Raw("on", gjson.Result.IsArray, statuses)
+		// Without a list, the child starts at every end.
 		if on = event.EveryEnd; list == nil {
 			return
 		}
@@ -36,7 +41,7 @@ func deferOf(o *request.Object) (on event.StatusSet) {
 	return on
 }
 
-// createDeferred is [API.createChild] for a deferred child.
+// createDeferred is [API.createChild] for a deferred child. index is the log index of the creation, or 0 if none was needed.
 //
 // Normally the child's id follows from the key of its call. But if a run that resumes an interrupt fails, another run can
 // resume the same interrupt, and repeats the keys of the failed one. The child with that id no longer waits, because its
@@ -45,28 +50,31 @@ func deferOf(o *request.Object) (on event.StatusSet) {
 func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callRequest) (index uint64, err error) {
 	// first is the same for a run and all its retries.
 	first := cmp.Or(caller.FirstRunID, caller.RunID)
-	by, err := api.Runs.RunHead(ctx, c.child.Run)
+	found, err := api.Runs.RunHead(ctx, c.child.Run)
 	if errors.Is(err, event.ErrRunNotFound) {
 		return api.createChild(ctx, c)
 	}
-	// A child with this id exists. Look up its caller. If that is this run, or a run that it retries, nothing is to do.
-	if err == nil && by.CallerRunID != "" {
-		if by, err = api.Runs.RunHead(ctx, by.CallerRunID); err == nil && cmp.Or(by.FirstRunID, by.RunID) == first {
+	// A child with this id exists. Look up its caller, which then replaces the child in found. If that is this run, or a run that
+	// it retries, there is nothing to do.
+	if err == nil && found.CallerRunID != "" {
+		if found, err = api.Runs.RunHead(ctx, found.CallerRunID); err == nil && cmp.Or(found.FirstRunID, found.RunID) == first {
 			return 0, nil
 		}
 	}
 	if err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
 		return 0, err
 	}
-	// The id belongs to the child of another run, or of one that is gone. Derive an id that also depends on this run.
+	// The id belongs to the child of another run, or of one that is gone. Derive another thread, and so another id, from a hash
+	// of both this run and the key.
 	c.setThread(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
 	return api.createChild(ctx, c)
 }
 
-// RenewDeferred gives a run the deferred children of the earlier steps that it continues. Its host takes their stored results, so
-// it does not ask for these children. A second call changes nothing.
+// RenewDeferred is for a run that resumes an interrupt after another run has resumed it and has failed. steps are the steps of
+// that failed run. The new run's host takes their stored results, so it does not ask for the children that they have deferred.
+// RenewDeferred creates these children for the new run. A second call changes nothing.
 func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []event.EarlierStep) error {
-	if caller.Ended || caller.Epoch == 0 {
+	if caller.Ended || caller.Epoch == 0 { // at epoch 0, no host has had the run
 		return nil
 	}
 	var calls []callRequest

@@ -10,9 +10,9 @@ import (
 // processID identifies a process until the machine restarts. The process number alone is not enough, because
 // it is reused.
 type processID struct {
-	machine string // the machine since its start, and the container
+	machine string // see machineID; on Linux it differs for each boot and each container
 	pid     int
-	started string
+	started string // when the process started, from startOf
 }
 
 // String returns the form that [parseProcess] reads.
@@ -31,7 +31,8 @@ func thisProcess() processID {
 	return processID{machineID(), os.Getpid(), startOf(os.Getpid())}
 }
 
-// dead reports whether the process has certainly ended. For a process on another machine it returns false.
+// dead reports whether the process has certainly ended: its number now belongs to no process, or to one that started at another
+// time. For a process on another machine it returns false.
 func (p processID) dead() bool {
 	return p.machine == machineID() && startOf(p.pid) != p.started
 }

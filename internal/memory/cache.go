@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// cacheShare is the part of the runtime's memory limit that one cache may take.
+	// One cache may take 1/cacheShare of the runtime's memory limit.
 	cacheShare = 64
-	// entryShare is the part of a cache that one value may take, so that it cannot displace all others.
+	// One value may take 1/entryShare of its cache, so that it cannot displace all others.
 	entryShare = 8
 	// entryBytes is about what an entry takes in addition to the data that it refers to.
 	entryBytes = 320
@@ -21,8 +21,10 @@ const (
 type Cache[K comparable, V any] struct {
 	limit int
 
-	mu      sync.Mutex
-	entries simplelru.LRUCache[K, sized[V]] // with the concrete type, each package that reaches a cache compiles it again
+	mu sync.Mutex
+	// entries has an interface type to save compile time: each package that reaches a cache would compile the concrete type
+	// again.
+	entries simplelru.LRUCache[K, sized[V]]
 	bytes   int
 }
 
@@ -49,7 +51,7 @@ func (c *Cache[K, V]) Get(key K) (V, bool) {
 	return e.value, ok
 }
 
-// Put replaces the value of a key. bytes is the size of the data that both refer to. A large value is not kept.
+// Put replaces the value of a key. bytes is the size of the data that the key and the value refer to. A large value is not kept.
 func (c *Cache[K, V]) Put(key K, value V, bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -17,7 +17,8 @@ import (
 func anthropicPieces(value []byte) []json.RawMessage {
 	all := objects(value, "body", "content")
 	for _, frame := range objects(value, "frames") {
-		all = append(all, objects(frame, "message", "content")...) // not empty if code at the provider calls a tool
+		// Normally a stream begins with an empty message. But it has content if code that the provider runs calls a tool.
+		all = append(all, objects(frame, "message", "content")...)
 		if start := field(frame, "content_block"); scan.IsObject(start) {
 			all = append(all, withDeltas(start, objects(frame, "deltas")))
 		}
@@ -35,10 +36,12 @@ const maxDeltaFields = 32
 
 // withDeltas applies the deltas of a stream to the start of a block. It returns the block as a response without streaming would have it.
 func withDeltas(b json.RawMessage, deltas []json.RawMessage) json.RawMessage {
-	continued, set, citations := map[string][]byte{}, map[string][]byte{}, objects(b, "citations")
+	// appended has the joined text of the deltas for each field, still escaped as in JSON. set has the new values of the block's
+	// fields.
+	appended, set, citations := map[string][]byte{}, map[string][]byte{}, objects(b, "citations")
 	for _, d := range deltas {
 		if name, ok := continuedFields[text(d, "type")]; ok {
-			continued[name] = append(continued[name], stringBody(d, name)...)
+			appended[name] = append(appended[name], stringBody(d, name)...)
 			continue
 		}
 		fields := scan.Members(d)
@@ -50,7 +53,9 @@ func withDeltas(b json.RawMessage, deltas []json.RawMessage) json.RawMessage {
 			}
 		}
 	}
-	for name, more := range continued {
+	// Text and thinking continue the block's field of that name. The parts of partial_json together are the JSON text of a tool's
+	// arguments. They become the field input, unless they are no valid JSON.
+	for name, more := range appended {
 		if name != "partial_json" {
 			set[name] = quoted(slices.Concat(stringBody(b, name), more))
 		} else if arguments := text(quoted(more)); json.Valid([]byte(arguments)) {
@@ -74,9 +79,13 @@ func anthropicVisible(b json.RawMessage) ([]byte, []json.RawMessage) {
 	return stringBody(b, "text"), nil
 }
 
-// completeAnthropic removes dangling references from the restored replies. A tool that the provider runs can have a call without a result,
-// because the run ended before the reply with the result. A citation can refer to a document that only one request had.
+// completeAnthropic removes dangling references from the restored replies. A group is a message with its tool calls.
+//
+// Some tools, such as a web search, are run by the provider. Their call is a block whose type ends with "_tool_use", and their
+// result is a later block that names the call in tool_use_id. Such a call can lack its result, because the run ended before the
+// reply with the result. A citation can refer to a document that only one request had.
 func completeAnthropic(groups []messageGroup) {
+	// First find the calls that have a result, and the URLs in these results.
 	called, hasResult, resultURLs := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, reply := range originals(groups) {
 		for _, b := range reply.pieces {
@@ -90,18 +99,22 @@ func completeAnthropic(groups []messageGroup) {
 		}
 	}
 	delete(resultURLs, "")
-	isOpen := func(id string) bool { return id != "" && !hasResult[id] }
+	// isUnpaired reports whether an id lacks its call or its result.
+	isUnpaired := func(id string) bool { return id != "" && !hasResult[id] }
 	for _, reply := range originals(groups) {
 		reply.pieces = slices.DeleteFunc(reply.pieces, func(b json.RawMessage) bool {
 			kind := text(b, "type")
 			callLacksResult := strings.HasSuffix(kind, "_tool_use") && !hasResult[text(b, "id")]
-			resultLacksCall := isOpen(text(b, "tool_use_id"))
+			resultLacksCall := isUnpaired(text(b, "tool_use_id"))
+			// A plain tool_use always stays: the agent runs that tool, so its result is not in a reply.
 			return kind != "tool_use" && (callLacksResult || resultLacksCall)
 		})
 		for i, b := range reply.pieces {
-			if isOpen(text(b, "caller", "tool_id")) {
+			// caller.tool_id names the call of the provider's tool whose code has made this call.
+			if isUnpaired(text(b, "caller", "tool_id")) {
 				b = withoutFields(b, "caller")
 			}
+			// One citation whose URL no result has removes all citations of the block.
 			if slices.ContainsFunc(objects(b, "citations"), func(c json.RawMessage) bool { return !resultURLs[text(c, "url")] }) {
 				b = withoutFields(b, "citations")
 			}
@@ -110,8 +123,10 @@ func completeAnthropic(groups []messageGroup) {
 	}
 }
 
-// anthropicReply returns the blocks of a restored group.
+// anthropicReply returns the blocks of a message whose original reply was restored, or nil if it has nothing but thinking.
 func anthropicReply(g messageGroup) (content []block) {
+	// g.exchanges has the message's tool calls as the export sends them, in the order of the tool_use blocks. Each of these
+	// blocks gets the id, name and input from there, so that it fits the exported result.
 	remaining := g.exchanges
 	for _, b := range g.original.pieces {
 		kind := text(b, "type")

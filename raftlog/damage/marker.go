@@ -12,9 +12,9 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// Note is the damage marker: a file which says that a part of a node's data must not be used again. Without it, a damaged
-// database could be opened again, because not all damage shows at that moment. Then the node would stop at the same read again and
-// again.
+// Note is the content of the damage marker: a file which says that a part of a node's data, the state or the log, must not be
+// used again. [Condemn] writes it, [Noted] reads it, and [Absolve] removes it. Without it, a damaged database could be opened
+// again, because not all damage shows at that moment. Then the node would stop at the same read again and again.
 type Note struct {
 	Part   Part      `json:"part"`
 	Reason string    `json:"reason"`

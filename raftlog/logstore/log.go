@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
-// Log is a log store that notices changed files. Then it returns an error that wraps [damage.ErrLog].
+// Log wraps a log store, which is raft-wal or bbolt, and notices damage in its files. Then it returns an error that wraps
+// [damage.ErrLog].
 //
 // Neither raft-wal nor bbolt checks what it reads. So each entry is stored with a seal: a checksum over index, term,
 // type and data, in Raft's Extensions. Nothing else here uses that field. The seal is removed when the entry is read.
@@ -129,9 +130,9 @@ func (c *Log) IsMonotonic() bool {
 // Close implements io.Closer.
 func (c *Log) Close() error { return errors.Join(c.closableLog.Close(), c.mark.close()) }
 
-// Check reads the whole log, and returns an error if an entry is damaged, if the end is lost, or if the terms go down. known is
-// the index of the newest snapshot, or 0. The log need not have the entries up to that index.
-func (c *Log) Check(known uint64) error {
+// Check reads the whole log, and returns an error if an entry is damaged, if the end is lost, or if the terms go down.
+// snapshotIndex is the index of the newest snapshot, or 0. The log need not have the entries up to that index.
+func (c *Log) Check(snapshotIndex uint64) error {
 	first, err := c.FirstIndex()
 	if err != nil {
 		return logError(err)
@@ -140,14 +141,14 @@ func (c *Log) Check(known uint64) error {
 	if err != nil {
 		return logError(err)
 	}
-	if end := max(last, known); end < c.mark.index {
+	if end := max(last, snapshotIndex); end < c.mark.index {
 		return fmt.Errorf("%w: it ends at entry %d, and entry %d was written", damage.ErrLog, end, c.mark.index)
 	}
 	term := uint64(0)
 	for i := first; i > 0 && i <= last; i++ {
 		var l raft.Log
 		err := c.GetLog(i, &l)
-		if errors.Is(err, raft.ErrLogNotFound) && i <= known {
+		if errors.Is(err, raft.ErrLogNotFound) && i <= snapshotIndex {
 			continue // earlier versions left entries in bbolt that a received snapshot replaced, with a gap after them
 		}
 		if err != nil {
@@ -157,7 +158,7 @@ func (c *Log) Check(known uint64) error {
 			return fmt.Errorf("%w: entry %d is of term %d, after term %d", damage.ErrLog, i, l.Term, term)
 		}
 		// Terms are compared only after the snapshot. Before it, bbolt may have entries of this node that the cluster did not commit.
-		if i > known {
+		if i > snapshotIndex {
 			term = l.Term
 		}
 	}

@@ -26,7 +26,7 @@ import (
 // The kinds of log stores.
 const (
 	WAL  = "wal"  // hashicorp/raft-wal: one fsync per append
-	Bolt = "bolt" // hashicorp/raft-boltdb: two
+	Bolt = "bolt" // hashicorp/raft-boltdb: two fsyncs per append
 )
 
 // Stores are the stores of one node's Raft data.
@@ -103,7 +103,7 @@ func RemoveLog(dir string) error {
 type closableLog interface {
 	raft.LogStore
 	io.Closer
-	renew() (finish func() error, err error) // see [Log.Renew]
+	renew() (finish func() error, err error) // begins to replace the files, to erase old entries: see [Log.Renew]
 	files() []string                         // the paths that the next start needs
 }
 
@@ -126,19 +126,20 @@ func openWAL(path string, segmentBytes int, logger *slog.Logger) (*walLog, error
 	// Two wrappers go between raft-wal and its files, which it calls segments. usedSegments records which files must exist, and
 	// segmentFS makes syncs cheaper. The meta store, which lists the segments, is made here, because a WAL that cannot be opened
 	// does not close it. Then the directory would stay locked.
-	meta, seal := &metadb.BoltMetaDB{}, new(atomic.Bool)
+	// sealingFiler lets the log end a segment before it is full, by setting sealNextWrite.
+	meta, sealNextWrite := &metadb.BoltMetaDB{}, new(atomic.Bool)
 	segments := &usedSegments{VFS: segmentFS{walfs.New()}, used: map[string]struct{}{}}
 	var w *wal.WAL
 	// Complete a change to the next segment that a crash has interrupted.
 	err := finishRotation(path, meta, logger)
 	if err == nil {
 		w, err = wal.Open(path, wal.WithLogger(telemetry.Logger(logger).Named("wal")), wal.WithMetaStore(meta),
-			wal.WithSegmentFiler(sealingFiler{segment.NewFiler(path, segments), seal}), wal.WithSegmentSize(segmentBytes))
+			wal.WithSegmentFiler(sealingFiler{segment.NewFiler(path, segments), sealNextWrite}), wal.WithSegmentSize(segmentBytes))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", path, err), meta.Close())
 	}
-	return &walLog{w, meta, path, seal, segments}, nil
+	return &walLog{w, meta, path, sealNextWrite, segments}, nil
 }
 
 // checkSegments returns an error if the file that lists the segments is missing. Otherwise the WAL would delete them.

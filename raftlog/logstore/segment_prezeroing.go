@@ -76,8 +76,9 @@ type segmentFile struct {
 	first func() error
 }
 
-func newSegmentFile(f osFile, size int64, first func() error) *segmentFile {
-	return &segmentFile{osFile: f, size: size, created: first != nil, first: first}
+// newSegmentFile wraps f. firstSync is nil, unless this process has created the file.
+func newSegmentFile(f osFile, size int64, firstSync func() error) *segmentFile {
+	return &segmentFile{osFile: f, size: size, created: firstSync != nil, first: firstSync}
 }
 
 var zeros [zeroAhead]byte

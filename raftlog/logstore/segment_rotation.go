@@ -25,7 +25,7 @@ import (
 // The write that fills a segment also seals it: an index of the entries follows them in the same write. Only later,
 // in the background, raft-wal records in its meta store that the segment is sealed and which one is next. If the
 // process ends in between, raft-wal opens the sealed segment for writing, and from then on every write fails. The
-// same happens after a crash between the two steps of [Log.DeleteRange], or if the sealing write was cut short.
+// same happens if the sealing write was cut short, or after a crash in [Log.DeleteRange] between sealing and recording.
 //
 // This function records a sealed segment, as raft-wal would have done. It erases the rest of a write that was cut
 // short.
@@ -87,15 +87,15 @@ const (
 type segmentScan struct {
 	end     int64  // of the last complete write. Anything after it was cut short
 	entries uint64 // up to end
-	index   int64  // where the index of a sealed segment begins. 0: not sealed
+	index   int64  // where in the file a sealed segment's index of entries begins. 0: not sealed
 	sealing bool   // a write started to seal the segment
 }
 
 // scanSegment reads a segment in the same way as raft-wal's recovery. Each write ends with a commit frame, which has
 // a checksum of the write. Only the last write can be cut short, because raft-wal waits for each write.
 func scanSegment(r io.ReaderAt) (segmentScan, error) {
-	// now includes all frames that were read. last is the scan at the last commit frame, and before at the one before that.
-	var now, last, before segmentScan
+	// current includes all frames that were read. last is the scan at the last commit frame, and before at the one before that.
+	var current, last, before segmentScan
 	var header [frameHeaderBytes]byte
 	var sum uint32 // of the last write, from its commit frame
 	at := int64(segmentHeaderBytes)
@@ -104,38 +104,39 @@ frames:
 		if _, err := r.ReadAt(header[:], at); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return now, err
+			return current, err
 		}
 		// The value is the length of an entry frame or an index frame, or the checksum in a commit frame.
 		value := binary.LittleEndian.Uint32(header[4:])
 		at += frameHeaderBytes
 		switch header[0] {
 		case segment.FrameEntry:
-			now.entries++
+			current.entries++
 			at += padded(value)
 		case segment.FrameIndex:
-			now.index, now.sealing = at, true
+			current.index, current.sealing = at, true
 			at += padded(value)
 		case segment.FrameCommit:
-			now.end, sum = at, value
-			before, last = last, now
+			current.end, sum = at, value
+			before, last = last, current
 		default: // zeros, or part of a frame
 			break frames
 		}
 	}
 	// A new write can begin only after a complete one. So the checksum matters only if no frame follows the last commit frame.
 	// If it does not match, that write was cut short, and the segment ends at the write before.
-	if last.end > 0 && now == last {
+	if last.end > 0 && current == last {
+		// The checksum covers all bytes from the end of the write before, or from the start of the file, up to the commit frame.
 		write := make([]byte, last.end-frameHeaderBytes-before.end)
 		if _, err := r.ReadAt(write, before.end); err != nil {
-			return now, err
+			return current, err
 		}
 		if crc32.Checksum(write, castagnoli) != sum {
 			last = before
 		}
 	}
 	// An index frame counts for sealing even if its write is incomplete.
-	last.sealing = now.sealing
+	last.sealing = current.sealing
 	return last, nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // If a node repairs itself again within relapseWindow, it waits first, and longer each time. Its disk or memory
-// probably fails again and again, and each repair takes time of another node.
+// probably fails again and again, and each repair burdens another node, which must send the data.
 const (
 	relapseWindow   = time.Hour
 	maxRelapsePause = 10 * time.Minute
@@ -20,7 +20,7 @@ const (
 // History is how often a node has repaired itself. It is a file in the data directory.
 type History struct {
 	Repairs map[damage.Part]int `json:"repairs"`
-	Recent  int                 `json:"recent"` // repairs that came within an hour after the one before
+	Recent  int                 `json:"recent"` // the latest repairs in a row that were at most an hour apart
 	Last    time.Time           `json:"last"`
 }
 
@@ -34,7 +34,8 @@ func ReadHistory(dir string) (h History) {
 	return h
 }
 
-// add stores a repair. damage.None means a false alarm, which counts only for the pause before the next repair.
+// add stores a repair. damage.None means a false alarm: nothing was damaged. That counts only for the pause before the next
+// repair.
 func (h History) add(dir string, part damage.Part) error {
 	if h.Repairs == nil {
 		h.Repairs = map[damage.Part]int{}
@@ -62,6 +63,7 @@ func recentHistory(dir string) History {
 
 // pause returns how long to wait before another repair within the hour.
 func (h History) pause() time.Duration {
+	// The first two repairs in a row begin at once.
 	if h.Recent < 2 {
 		return 0
 	}

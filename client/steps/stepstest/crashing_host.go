@@ -14,8 +14,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A trial is one execution of the agent in a crash test. This file has the hosts of a trial. Through a probe, a host records
-// each step, each effect, and each point at which it could die. At the trial's chosen point, it dies.
+// A trial is one execution of the agent in a crash test. This file has the hosts of a trial. Package steps calls a probe, which
+// is a set of hooks, at each step and at each point at which a host could die. A host records these calls, and the effects that
+// the agent reports, such as a payment. At the trial's chosen point, it dies.
+//
+// trial.change runs a function under the trial's mutex, and tells the trial that something has happened.
 
 // longLeaseMs is the lease and the takeover window of all runs. The test frees the runs of a dead host itself.
 const longLeaseMs = 600_000
@@ -26,7 +29,7 @@ type host struct {
 	trial  *trial
 	holder event.HolderID
 	agents map[event.AgentName]steps.Agent
-	life   context.Context
+	life   context.Context // ends when the host dies
 	end    context.CancelCauseFunc
 	served sync.WaitGroup
 
@@ -86,7 +89,7 @@ func (h *host) ended(run event.Run, err error) {
 
 // effect is the [Effect] of this host's agents.
 func (h *host) effect(name, key string) {
-	from := findCaller()
+	from := findCaller() // the line in the user's code, and which goroutine it runs in
 	t := h.trial
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,13 +98,14 @@ func (h *host) effect(name, key string) {
 	}
 	e := effect{name: name, key: key, host: h, line: from.line}
 	if !from.inAgent {
-		// An effect has no context that names its step. So record all steps whose functions run now.
+		// The effect comes from a step's function or another goroutine, and has no context that names its step. So record all
+		// steps whose functions run now.
 		e.during = h.calls(func(c *call) bool { return c.running > 0 })
 	}
 	t.effects = append(t.effects, e)
 }
 
-// calls returns some of the open steps, the oldest first. The caller holds the mutex.
+// calls returns the open steps for which wanted is true, the oldest first. The caller holds the mutex.
 func (h *host) calls(wanted func(*call) bool) (found []*call) {
 	for _, w := range h.works {
 		for _, c := range w.calls {
@@ -117,7 +121,7 @@ func (h *host) calls(wanted func(*call) bool) (found []*call) {
 // call is one call of a step on one host.
 type call struct {
 	probe.Step
-	line    line
+	line    line // where the user's code has called the step
 	number  int  // it grows with each call in the trial
 	open    bool // it has not returned
 	running int  // attempts whose function has not ended
@@ -127,7 +131,7 @@ type call struct {
 type work struct {
 	host  *host
 	run   event.Run
-	state probe.Run
+	state probe.Run        // tells whether the run only waits
 	calls map[string]*call // the newest with each name
 }
 
@@ -138,12 +142,14 @@ func (h *host) attach(run event.Run, state probe.Run) probe.Probe {
 	return w
 }
 
+// Called records that a step was called.
 func (w *work) Called(s probe.Step) {
 	from, t := findCaller(), w.host.trial
 	t.change(func() {
 		w.calls[s.Name] = &call{Step: s, line: from.line, number: t.changes, open: true}
 		t.keys = append(t.keys, s.Key)
-		// A goroutine of the user has called the step, so the run's messages have no fixed order.
+		// If neither the agent's goroutine nor that of a step has called it, the user's code has started a goroutine. The run's
+		// messages then have no fixed order.
 		t.parallel[w.run.RunID] = t.parallel[w.run.RunID] || !from.inAgent && !from.inStep
 	})
 }
@@ -154,7 +160,9 @@ func (w *work) Returned(s probe.Step) { w.host.trial.change(func() { w.calls[s.N
 func (w *work) Reached(kind probe.Point, s probe.Step) {
 	h, t := w.host, w.host.trial
 	t.change(func() {
+		// The site identifies the same point in another trial. A child run has another thread than the tested run.
 		p := point{site: site{kind: kind, step: s.Name, inChild: w.run.ThreadID != t.thread(), agent: w.run.Agent}}
+		// The point gets the line of its step. Before and After enclose one attempt of the step's function.
 		if c := w.calls[s.Name]; c != nil {
 			switch p.line = c.line; kind {
 			case probe.Before:
@@ -168,12 +176,14 @@ func (w *work) Reached(kind probe.Point, s probe.Step) {
 			return
 		}
 		if t.points = append(t.points, p); t.diesAt(p) {
+			// All open steps are cut off by the crash.
 			t.crash, t.cutOff = &p, h.calls(func(*call) bool { return true })
 			h.end(probe.ErrCrash)
 		}
 	})
 }
 
+// Left records that the host no longer works on the run.
 func (w *work) Left() {
 	w.host.trial.change(func() {
 		if w.host.works[w.run.RunID] == w {

@@ -32,8 +32,8 @@ func (rd *ThreadReader) FilterThreads(ctx context.Context, f event.ThreadFilter,
 		}
 		after = &at
 	}
-	// Threads are listed by their last activity, the latest first. So Until works as a cursor. With the highest hash, it comes
-	// after all threads of that time.
+	// Threads are listed by their last activity, the latest first, and then by the hash of their id. So Until works as a cursor.
+	// With the highest hash, it comes after all threads of that time.
 	if f.Until != nil && (after == nil || after.Time >= *f.Until) {
 		after = &stored.ActiveAt{Time: *f.Until, Thread: stored.Fingerprint(bytes.Repeat([]byte{0xff}, 16))}
 	}
@@ -42,14 +42,14 @@ func (rd *ThreadReader) FilterThreads(ctx context.Context, f event.ThreadFilter,
 }
 
 func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, limit int, after *stored.ActiveAt) (page []event.ThreadSummary, next string, err error) {
-	among, err := candidateThreads(ctx, s, f)
+	candidates, err := candidateThreads(ctx, s, f)
 	if err != nil {
 		return nil, "", err
 	}
 	// The lister knows only some of the filters, and completeThread checks the rest. So growing batches are read until the page
-	// is full.
+	// is full. If there are candidates, the lister looks up only these by their ids. roots lets it leave out threads of children.
 	for batch := limit; ; batch = min(4*batch, event.MaxRunLimit) {
-		l := threadLister{prefix: f.Prefix, limit: batch, after: after, among: among, roots: f.NoChildren, byID: among != nil}
+		l := threadLister{prefix: f.Prefix, limit: batch, after: after, among: candidates, roots: f.NoChildren, byID: candidates != nil}
 		threads, more, err := l.read(ctx, s)
 		if err != nil {
 			return nil, "", err
@@ -60,7 +60,7 @@ func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, l
 			}
 			wanted, err := completeThread(s, f, &t)
 			if wanted && err == nil {
-				err = memory.Keep(ctx, len(t.Metadata))
+				err = memory.Keep(ctx, len(t.Metadata)) // counts against the memory budget of the request
 			}
 			switch {
 			case err != nil:
@@ -91,7 +91,8 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 	if !f.Metadata.Match(t.Metadata) {
 		return false, nil
 	}
-	// The agent of a thread is that of its newest run. Go back over the positions of deleted runs to find that run.
+	// The agent of a thread is that of its newest run. Go back over the positions of deleted runs to find that run. head.Next is
+	// the position after the last one, and head.Live counts the runs that exist.
 	for n := head.Next; n > 0 && head.Live > 0 && err == nil; n-- {
 		var newest *state.RunRead
 		if newest, _, err = s.ReadPosition(t.ThreadID, n-1); newest != nil {
@@ -144,7 +145,7 @@ func candidateThreads(ctx context.Context, s *state.State, f *event.ThreadFilter
 	return among, nil
 }
 
-// labelledThreads is candidateThreads for metadata.
+// labelledThreads is candidateThreads for a filter on metadata. Labels are the fields and values that the metadata must have.
 func labelledThreads(s *state.State, labels event.Labels) (among map[event.ThreadID]bool, err error) {
 	among = make(map[event.ThreadID]bool)
 	var view *stored.View
@@ -169,6 +170,7 @@ func labelledThreads(s *state.State, labels event.Labels) (among map[event.Threa
 	if whole, err := stored.HasLabels(view.Txn); !whole {
 		return nil, err
 	}
+	// The index has a list of threads for each label. Visit the threads that are in all lists, from the lowest hash upwards.
 	stored.Intersect(view.Txn, stored.ThreadIndexes(labels), [16]byte{}, false, func(_ [16]byte, item *badger.Item) bool {
 		var id []byte
 		id, err = badgerdb.Get(view.Txn, item.KeyCopy(nil))

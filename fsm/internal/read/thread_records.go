@@ -22,8 +22,9 @@ import (
 // The cursor's run is looked up directly. So following a long thread costs no more than following a short one.
 func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page, err := rd.threadRecords(ctx, id, after, maxRecords, maxBytes)
-	// The cycle tells this thread from a forgotten one with the same id. It is read after the events, so that no event is from
-	// a later cycle. While the cluster is in cycle 0, so is every thread.
+	// The cluster can forget a deleted thread, and its id can then be used again. The cycle is a number that tells the two
+	// threads apart. It is read after the events, so that no event is from a later cycle. While the cluster is in cycle 0, so is
+	// every thread.
 	headErr := rd.state.Lookup(func() error {
 		if rd.state.Active.Meta.Forgetting.Cycle == 0 {
 			return nil
@@ -37,19 +38,23 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 
 func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page := event.ThreadRecordPage{Next: after}
-	// at is the position that is read next. page.Next is the cursor for the caller, and can stay behind at. The ordinal of a
-	// cursor also contains an era, which Place removes and ordinalOf adds.
+	// at is the cursor that is read next. page.Next is the cursor for the caller, and can stay behind at.
+	//
+	// A cursor has an ordinal, which names a run, and an offset in that run. The low bits of the ordinal are the run's position
+	// in the thread, which Place returns. The high bits are an era, which changes with each restore from a backup. ordinalOf adds
+	// them.
 	at := after
-	var ahead ThreadPrefetch
+	var prefetcher ThreadPrefetch
 	room := pageRoom{records: maxRecords, bytes: maxBytes}
 	for room.isLeft() {
-		s, deleted, err := rd.state.ReadPosition(id, at.Ordinal.Place())
-		if err != nil || s == nil && deleted == nil {
+		// Both results are nil if the thread has no run at this position yet.
+		run, deleted, err := rd.state.ReadPosition(id, at.Ordinal.Place())
+		if err != nil || run == nil && deleted == nil {
 			return page, rd.state.StopIfDamaged(err)
 		}
 		// The run at this position is deleted. If retention has purged it, deleted.Tail is the number of its events, and a
 		// reader that has not read all of them must learn of the gap.
-		if s == nil {
+		if run == nil {
 			fromStart := after == (event.ThreadCursor{})
 			if at.Offset < deleted.Tail && !fromStart {
 				return rd.endBeforePurged(ctx, id, page, at)
@@ -60,10 +65,10 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 			page.Next = at
 			continue
 		}
-		at.Ordinal = ordinalOf(rd.state, s.Run)
-		err = room.fill(ctx, &page, s, at, &ahead)
-		tail, ended := s.Run.Tail, s.Run.Ended()
-		s.Close()
+		at.Ordinal = ordinalOf(rd.state, run.Run)
+		err = room.fill(ctx, &page, run, at, &prefetcher)
+		tail, ended := run.Run.Tail, run.Run.Ended()
+		run.Close()
 		// The run was deleted during the read. The next round finds it deleted, at the offset that this round has reached.
 		if errors.Is(err, state.ErrDeletedMeanwhile) {
 			if page.Next.Ordinal == at.Ordinal {
@@ -74,6 +79,8 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 		if err != nil {
 			return page, rd.state.StopIfDamaged(err)
 		}
+		// Go on to the next run only if this one has ended, the cursor is not beyond its end, and the page has got all its
+		// events.
 		isFullBeforeTail := page.Next.Ordinal == at.Ordinal && page.Next.Offset < tail
 		if !ended || at.Offset > tail || isFullBeforeTail {
 			return page, nil
@@ -98,23 +105,25 @@ type pageRoom struct{ records, bytes int }
 
 func (room *pageRoom) isLeft() bool { return room.records > 0 && room.bytes > 0 }
 
-// fill adds the events of the run s to a page, beginning at the cursor at, while there is room.
-func (room *pageRoom) fill(ctx context.Context, page *event.ThreadRecordPage, s *state.RunRead, at event.ThreadCursor, ahead *ThreadPrefetch) error {
-	// An Unheard run is queued or was skipped, and its events are left out. A queued run comes after an open one, where
-	// the read stops. So this run was skipped, and the cursor only moves to its end.
-	if s.Run.Dispatch.Unheard() {
-		end := event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}
-		if CompareCursors(page.Next, end) < 0 && s.Run.Ended() {
+// fill adds the events of a run to a page, beginning at the cursor at, while there is room.
+func (room *pageRoom) fill(ctx context.Context, page *event.ThreadRecordPage, run *state.RunRead, at event.ThreadCursor, prefetcher *ThreadPrefetch) error {
+	// An Unheard run is one whose messages no agent has seen: it is queued, or has ended before its turn. Its events are left
+	// out. A queued run comes after an open one, where the read stops. So this run has ended, and the cursor only moves to its
+	// end.
+	if run.Run.Dispatch.Unheard() {
+		end := event.ThreadCursor{Ordinal: at.Ordinal, Offset: run.Run.Tail}
+		if CompareCursors(page.Next, end) < 0 && run.Run.Ended() {
 			page.Next = end
 		}
 		return nil
 	}
-	if err := ahead.Before(ctx, s, at.Offset); err != nil || at.Offset >= s.Run.Tail {
+	// If the run is only in the archive, fetch its events together with those of the next runs.
+	if err := prefetcher.Before(ctx, run, at.Offset); err != nil || at.Offset >= run.Run.Tail {
 		return err
 	}
-	return s.Each(ctx, at.Offset, func(r event.Record) bool {
+	return run.Each(ctx, at.Offset, func(r event.Record) bool {
 		page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
-		page.Records = append(page.Records, event.ThreadRecord{Run: s.Run.ID, Cursor: page.Next, Record: r})
+		page.Records = append(page.Records, event.ThreadRecord{Run: run.Run.ID, Cursor: page.Next, Record: r})
 		room.records--
 		room.bytes -= len(r.Raw)
 		return room.isLeft()

@@ -13,7 +13,8 @@ import (
 //
 // A run's dispatch is what the cluster stores to decide which host gets the run, and when. In stored names, "Place" means a
 // concurrency slot. "The active overlay's copy" of a run is the writable copy from [writableRun]. Two things limit concurrency:
-// a run's own limit, which it shares with the runs that have the same key, and the concurrency of its agent.
+// a run's own limit, which it shares with the runs that have the same key, and the concurrency of its agent. A host can "yield"
+// the slot of a run, which means that it keeps the lease and lets another run use the slot for a time.
 
 // claimRuns gives the runs that the leader has picked to a holder.
 func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
@@ -57,21 +58,21 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
-	// again says that this claim is a retry, and has got the run at its first attempt: the lease, held or expired, has the
-	// claim's holder and idempotency key. The claim then gets the same epoch.
-	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
-	if !again && !isClaimable(tx, r, c, p) {
+	// isRepeat says that this claim is a retry, and has got the run at its first attempt: the lease is held or expired (Placed),
+	// and has the claim's holder and idempotency key. The claim then gets the same epoch.
+	isRepeat := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
+	if !isRepeat && !isClaimable(tx, r, c, p) {
 		return nil, nil
 	}
 	r = writableRun(tx, r)
-	if again {
+	if isRepeat {
 		r.Lease = event.LeaseStateHeld
-		leaseChanged(tx, r, true)
+		leaseChanged(tx, r, true) // true: the lease's time begins again
 		return r, nil
 	}
 	if r.Lease == event.LeaseStateLapsed {
 		if hasTooManyStrikes := recordHostDeath(tx, r, c, p); hasTooManyStrikes {
-			_, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+			_, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64) // no limit on the size of the closing events
 			return nil, err
 		}
 	}
@@ -85,17 +86,18 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 
 // isClaimable reports whether a claim may get the run that the leader has picked for it.
 func isClaimable(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) bool {
-	// Since the pick, the run can have got a host, have ended, or have been cancelled.
+	// Since the pick, the run can have got a host or have ended, so that it no longer waits for one. Or it was cancelled.
 	isOutdated := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
 	return !isOutdated && !paused(tx, r) && checkReady(tx, r, c.Agent) == nil && checkConcurrency(tx, r) == nil
 }
 
 // recordHostDeath is for a run whose lease has expired, so that its previous host counts as dead. The run may have crashed it.
-// p.Company is the number of runs on that host that are equally suspect. If the run was alone, the death counts against it as a
-// "strike". After too many strikes the run must fail.
+// A run is suspect until it makes progress again. p.Company is the number of runs on that host that are equally suspect,
+// including this one. If the run was alone, the death counts against it as a "strike". After too many strikes the run must fail.
 func recordHostDeath(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (hasTooManyStrikes bool) {
 	d := r.Dispatch.OrZero()
 	d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
+	// Newer clusters also track a streak of deaths. That adds to the result of AfterDeath.
 	if tx.level >= event.LevelEndings {
 		d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
 	}
@@ -130,10 +132,11 @@ func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
 // if it had yielded its slot under the previous host.
 func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	switch d, open := r.Dispatch, &tx.state.OpenRuns; {
-	// The run has no slot now, so its limit must have a free one.
+	// The run has no slot now: it has no lease, or its lease has expired while it had no slot. So its limit must have a free one.
 	case !d.PlacedWith(r.Lease):
 		return !open.Reached(r.Thread, d.Limit)
-	// A host steals the run from a holder that has yielded the slot, or waits to get it back.
+	// A host steals the run from a holder that has yielded the slot, or waits to get it back. PlaceWith returns the state of the
+	// slot. The new host gets the run only if the run could take its slot back at once.
 	case d.PlaceWith(r.Lease) != event.PlaceTaken && tx.level >= event.LevelEndings:
 		return open.PlaceAfterYield(r) == event.PlaceTaken
 	}
@@ -149,8 +152,8 @@ func leaveSlot(tx *transaction, r *stored.Run) error {
 		return nil
 	}
 	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
-	// PlaceWanted means that the run was waiting to get its slot back. The next free slot was reserved for it, and can now
-	// go to another run.
+	// Change updates the counts of used slots, in each case. Only PlaceWanted needs more: the run was waiting to get its slot
+	// back. The next free slot was reserved for it, and can now go to another run.
 	if tx.state.OpenRuns.Change(r); was != event.PlaceWanted {
 		return nil
 	}
@@ -200,7 +203,8 @@ func announceReady(tx *transaction, r *stored.Run) {
 // passSlotOn is called after a run has ended, was released, or has yielded its slot. If the run had a concurrency limit, a slot is
 // free now. Any run that waits for this limit could take it. Only one of them is announced as ready, because there can be very many.
 func passSlotOn(tx *transaction, r *stored.Run) error {
-	// A run frees no slot if it has ended while it still waited, was queued, or was skipped.
+	// A run without a limit has no slot. Nor has one that ended while it still waited (Deferred), or before its turn in its
+	// thread (Unheard).
 	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
 		return nil
 	}
@@ -220,7 +224,8 @@ func passSlotOn(tx *transaction, r *stored.Run) error {
 // active overlay's copy.
 func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) {
 	switch d := r.Dispatch; {
-	// A host has acquired the empty run after its creation, and now writes the first event. No claim may get such a run.
+	// A host has acquired the empty run after its creation, and now writes the first event. CreateEpoch is 0 if the creation gave
+	// no lease. No claim may get such a run.
 	case first == 0 && r.Epoch > 0 && r.CreateEpoch == 0 && tx.level >= event.LevelClaims:
 		markHosted(tx, r)
 	// The run had only its RUN_STARTED, so claims could get it. Now a writer without a lease continues it. The lessor, which
@@ -228,7 +233,8 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 	case first == 1 && !concernsLessor(r):
 		tx.notifyLessor(r, false) // the run was offered until now
 	// The run was taken over after its host died. Progress clears the suspicion that the run crashes its hosts. The events
-	// also show whether the agent uses steps, which decides what counts as progress.
+	// also show whether the agent uses steps, which decides what counts as progress. There is nothing to learn from them if no
+	// death counts against the run, and a step was seen already.
 	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
 		if after := afterEvents(tx, d, events); after != *d {
 			r.SetDispatch(after)

@@ -7,12 +7,13 @@ import (
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
-// Settings are the settings of a [Finder] and its [Indexer]. They have no defaults.
+// Settings are the settings of a [Finder] and its [Indexer]. They have no defaults. The indexer adds ended runs to this node's
+// search index, which has a row of facts and the words of each. The archive has index files of its own for archived runs.
 type Settings struct {
-	Indexes    IndexSource   // nil: searches read the archived runs without a row
+	Indexes    IndexSource   // reads the archive's index files; nil: searches do without them
 	ScanTime   time.Duration // how long one request reads runs
 	IndexEvery time.Duration // the time between two rounds of the indexer; 0: it makes none by itself
-	IndexBytes int64         // the size of the index above which it drops the words of archived runs
+	IndexBytes int64         // above this size, the index keeps only the rows of archived runs, without their words
 	SpareDisk  func() uint64 // how many bytes new files may have; nil: there is enough
 	Logger     *slog.Logger
 }
@@ -24,16 +25,17 @@ type Finder struct {
 	state     *state.State
 	index     *Index
 	settings  *Settings
-	throttle  *throttle
+	throttle  *throttle     // limits the processor time of scans, which are the reads of many runs
 	largeRuns chan struct{} // one element for each scan that reads a large run
-	tallies   *tallyCache
-	sums      *threadSums
+	tallies   *tallyCache   // the counts of open runs, such as their tokens
+	sums      *threadSums   // the cached summaries of threads
 }
 
-// NewFinder returns a finder for s and its index. Its scans rest longer while the applied index grows.
-func NewFinder(s *state.State, dir *Index, settings *Settings, applied func() uint64) Finder {
+// NewFinder returns a finder for s and its search index. applied returns the last applied entry of the Raft log. While that
+// grows, the node is busy with writes, and scans take longer pauses.
+func NewFinder(s *state.State, searchIndex *Index, settings *Settings, applied func() uint64) Finder {
 	return Finder{
-		state: s, index: dir, settings: settings, throttle: newThrottle(applied, scanShare), largeRuns: make(chan struct{}, maxLargeRuns),
-		tallies: newTallyCache(), sums: &threadSums{state: s},
+		state: s, index: searchIndex, settings: settings, throttle: newThrottle(applied, scanShare),
+		largeRuns: make(chan struct{}, maxLargeRuns), tallies: newTallyCache(), sums: &threadSums{state: s},
 	}
 }

@@ -38,14 +38,14 @@ func newTallyCache() *tallyCache {
 }
 
 // tally returns the tally of a run. It reads only the events that the cache has not seen. If titles is false, the tally may
-// lack the titles of the run and its thread.
-func (c *tallyCache) tally(ctx context.Context, s *state.RunRead, p *pace, titles bool) (*projection.Tally, error) {
-	cached := c.take(s.SID, s.Tail)
+// lack the titles of the run and its thread. scanPace lets the reading rest, so that it does not take all of the processor.
+func (c *tallyCache) tally(ctx context.Context, run *state.RunRead, scanPace *pace, titles bool) (*projection.Tally, error) {
+	cached := c.take(run.SID, run.Tail)
 	switch {
 	// The caller needs titles, and the cached tally was computed without them. So begin again.
 	case cached.tally != nil && cached.tally.Untitled && titles:
 		cached = talliedRun{}
-	case cached.tally != nil && cached.tail == s.Tail:
+	case cached.tally != nil && cached.tail == run.Tail:
 		return cached.tally, nil
 	}
 	if cached.tallier == nil {
@@ -55,11 +55,12 @@ func (c *tallyCache) tally(ctx context.Context, s *state.RunRead, p *pace, title
 		}
 		cached.tallier = begin()
 	}
-	if err := feed(ctx, s, cached.tail, p, cached.tallier.Apply); err != nil {
+	if err := feed(ctx, run, cached.tail, scanPace, cached.tallier.Apply); err != nil {
 		return nil, err
 	}
-	if cached.tail, cached.tally = s.Tail, cached.tallier.Tally(); !s.Run.Ended() {
-		c.put(s.SID, cached)
+	// The tally is brought up to date for each run, but only that of an open run goes into the cache.
+	if cached.tail, cached.tally = run.Tail, cached.tallier.Tally(); !run.Run.Ended() {
+		c.put(run.SID, cached)
 	}
 	return cached.tally, nil
 }
@@ -87,7 +88,7 @@ func (c *tallyCache) put(run stored.StreamID, r talliedRun) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.runs.Remove(run)
+	c.runs.Remove(run) // subtracts the bytes of an old entry, which Add alone would not do
 	c.runs.Add(run, r)
 	for c.bytes += r.bytes; c.bytes > cachedTallyBytes; {
 		c.runs.RemoveOldest()

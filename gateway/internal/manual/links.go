@@ -15,6 +15,7 @@ func relink(file string, source []byte, link *ast.Link) {
 		return
 	}
 	target := path.Join(path.Dir(file), to.Path)
+	// If the manual has the target, link to its page: go up from the page of file to /docs/, and then down to the target.
 	if _, err := Source(target); err == nil {
 		to.Path = Root(nameOf(file)) + nameOf(target)
 		link.Destination = []byte(to.String())

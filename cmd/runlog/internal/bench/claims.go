@@ -31,8 +31,9 @@ func (c *claimsCmd) Validate() error {
 	return requirePositive("runs", c.Runs, "starts", c.Starts, "writers", c.Writers, "duration", int(c.Duration))
 }
 
-// claimsPoint has the results of one cluster. The memory is the growth for each of the other runs. The CPU is in cores,
-// while no requests come.
+// claimsPoint has the results of one cluster. Beside names its other runs. Start is the median time from the creation of a run
+// until an idle host has it, and Append that of one append. The memory is the growth for each of the other runs. The CPU is in
+// cores, while no requests come.
 type claimsPoint struct {
 	Beside         string        `json:"beside"`
 	Start          time.Duration `json:"startP50Ns"`
@@ -76,16 +77,16 @@ func (c *claimsCmd) measure(ctx context.Context, t *cli.Terminal, others backlog
 		return p, err
 	}
 	defer func() { err = cmp.Or(err, context.Cause(ctx), cluster.Stop()) }()
-	r, m, err := meterOf(ctx, cluster.Nodes)
+	nodeRoles, nodeMeter, err := meterOf(ctx, cluster.Nodes)
 	if err != nil {
 		return p, err
 	}
-	addr := map[string]string{"leader": r.leader, "follower": r.followers[0]}[c.Via]
+	addr := map[string]string{"leader": nodeRoles.leader, "follower": nodeRoles.followers[0]}[c.Via]
 	hosts, err := newClaimingHosts(ctx, addr)
 	if err != nil {
 		return p, err
 	}
-	if p, err = c.costOf(ctx, others, r.leader, m); err != nil {
+	if p, err = c.costOf(ctx, others, nodeRoles.leader, nodeMeter); err != nil {
 		return p, err
 	}
 	if p.Start, p.Append, err = hosts.starts(ctx, c.Starts); err != nil {

@@ -66,6 +66,7 @@ func randomizeDeltas(b []byte) []byte {
 func randomText(b []byte) {
 	var letters [8]byte
 	for len(b) > 0 {
+		// Each of the eight bytes is 0x40, which is @, plus four random bits.
 		binary.LittleEndian.PutUint64(letters[:], rand.Uint64()&0x0f0f0f0f0f0f0f0f|0x4040404040404040)
 		b = b[copy(b, letters[:]):]
 	}

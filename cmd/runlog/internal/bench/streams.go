@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// streamsCmd measures appends to Durable Streams. It uses only what every server of the protocol
+// streamsCmd measures appends with Durable Streams, an open HTTP protocol. It uses only what every server of the protocol
 // supports. Each stream has one writer, which sends its next message when the previous one is acknowledged.
 type streamsCmd struct {
 	URL      []string      `name:"url" help:"The servers. The streams are distributed over them. Default: ${default}." default:"http://127.0.0.1:4437" placeholder:"URL"`
@@ -74,7 +74,8 @@ func (c *streamsCmd) measure(ctx context.Context, streams int) (load.Result, err
 		}
 		defer conn.Close()
 		request := load.Request("POST", addr, path, jsonHeader, body)
-		text := request[len(request)-len(body)+1 : len(request)-1] // between the quotes
+		// text is the part of request between the body's quotes. So randomText gives each request a new message, in place.
+		text := request[len(request)-len(body)+1 : len(request)-1]
 		ops[i] = func() error {
 			randomText(text)
 			return conn.Do(request)

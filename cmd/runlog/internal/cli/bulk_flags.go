@@ -29,13 +29,13 @@ func (s *Selection) Query() event.RunQuery {
 }
 
 // Check returns a usage error unless the command has either the ids of runs or filters.
-func (s *Selection) Check(named, filtered bool) error {
+func (s *Selection) Check(hasRunIDs, hasFilters bool) error {
 	switch {
 	case s.Max < 0:
 		return UsageError("--max must not be negative")
-	case named && filtered:
+	case hasRunIDs && hasFilters:
 		return UsageError("name runs or use filters, not both")
-	case !named && !filtered:
+	case !hasRunIDs && !hasFilters:
 		return UsageError("name a run, or use a filter such as --since 1h")
 	}
 	return nil

@@ -66,6 +66,7 @@ func (c *HostCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	report := func(n hostReport) { _ = cli.PrintJSONLine(t.Out, n) }
 	report(hostReport{Did: didAcquire, Epoch: h.Epoch()})
+	// The scripted agent stays in the step c.StaysIn until woken gets a SIGCONT.
 	err = steps.Run(ctx, h, agent{report, c.StaysIn, woken}.run)
 	if fenced, ok := errors.AsType[*event.Fenced](err); ok {
 		report(hostReport{Did: wasFenced, Text: fenced.Error()})

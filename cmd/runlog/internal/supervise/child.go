@@ -32,10 +32,10 @@ type child struct {
 	mu       sync.Mutex
 	cmd      *exec.Cmd     // nil while no process runs
 	gone     chan struct{} // closed when the current process has ended
-	paused   bool          // killed by the caller; not restarted until release
+	paused   bool          // set by kill: the process is not restarted until release is called
 	stopping bool
-	deaths   int // number of unexpected ends since the child was last ready
-	wake     chan struct{}
+	deaths   int           // number of unexpected ends since the child was last ready
+	wake     chan struct{} // release ends the wait in idle with it
 
 	// lastErr is the error with which the last process ended. Read it only after run has returned.
 	lastErr error
@@ -103,14 +103,14 @@ func exitReason(err error) string {
 	return err.Error()
 }
 
-// isForOneNode reports whether an environment variable is about the one node of this machine. Its certificates and its port
-// cannot be those of several nodes.
+// isForOneNode reports whether an environment variable is meant for a single node on this machine. Children do not inherit such
+// variables, because several nodes cannot share one certificate or one port.
 func isForOneNode(variable string) bool {
 	name, _, _ := strings.Cut(variable, "=")
 	return slices.Contains([]string{"RUNLOG_SECURE", "RUNLOG_TRANSITION", "RUNLOG_PLAIN_HTTP", "RUNLOG_METRICS_ADDR"}, name)
 }
 
-// start starts a process, unless the child is killed or stopping.
+// start starts a process, unless the child is paused or stopping.
 func (c *child) start() (*exec.Cmd, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,8 +132,9 @@ func (c *child) start() (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// ended records that the process has ended and returns the reason. It closes gone at the end, so that a Restart
-// after a Kill finds the state of a killed child.
+// ended records that the process has ended, or was not started (ran is false). It returns whether kill or stop has asked for
+// that. It reads these flags and closes gone under one lock. So a Restart directly after a Kill cannot make the end look like a
+// death.
 func (c *child) ended(ran bool) (paused, stopping bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
