@@ -11,14 +11,16 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// An audit lists the backup and the packs, to find objects that the bucket has lost. It only reads: the backup and the
-// maintenance round repair what it finds. The leader audits during its session, which is the time in which it owns the
-// cluster's folder in the bucket. A request for a listing costs as much money as a write. So the leader pauses after each
-// audit, and the pause grows with the number of listed objects.
+// An audit lists the backup and the packs (objects with the events of ended runs), to find objects that the bucket has lost.
+// It only reads: the backup and the leader's periodic maintenance round repair what it finds. The leader audits during its
+// session, which is the time in which it owns the cluster's folder in the bucket.
+//
+// A request for a listing costs as much money as a write. So the leader pauses after each audit, and the pause grows with the
+// number of listed objects.
 
 const (
-	// These times are multiples of Config.ShipEvery. auditPause is the pause for each page of a listing. idleAuditEvery is
-	// the time between two audits of a cluster that gets neither writes nor status requests.
+	// These times are multiples of Config.ShipEvery, which is 1 s by default. auditPause is the pause for each page of a
+	// listing. idleAuditEvery is the time between two audits of a cluster that gets neither writes nor status requests.
 	auditPause     = 5
 	idleAuditEvery = 900
 	// The number of pages in an audit is estimated: shortListings pages (for the log objects, the bases and the packs), and
@@ -44,8 +46,8 @@ func (s *session) auditLosses(ctx context.Context) {
 		listed, err := s.audit(ctx)
 		s.problems.record(ctx, jobAudit, err)
 		done()
-		if again := retry.After(err); err != nil {
-			pause(ctx, again, s.retryAudit)
+		if retryAt := retry.After(err); err != nil {
+			pause(ctx, retryAt, s.retryAudit)
 			applied = 0 // with 0, awaitAudit returns at once, so the retry needs no new entry
 		} else {
 			sleep.For(ctx, time.Duration(auditPause*(shortListings+listed/pageObjects))*s.ShipEvery)
@@ -56,11 +58,11 @@ func (s *session) auditLosses(ctx context.Context) {
 // awaitAudit waits for a reason to audit: an entry after the index applied, a status request, or the end of
 // idleAuditEvery. The caller calls done after the audit.
 func (s *session) awaitAudit(ctx context.Context, applied uint64) (done func()) {
-	var written sync.WaitGroup
-	defer written.Wait()
+	var entryWatcher sync.WaitGroup
+	defer entryWatcher.Wait()
 	ctx, cancel := context.WithTimeout(ctx, idleAuditEvery*s.ShipEvery)
 	defer cancel()
-	written.Go(func() {
+	entryWatcher.Go(func() {
 		if s.State.WaitApplied(ctx, applied+1) == nil {
 			cancel()
 		}
@@ -124,6 +126,7 @@ func (s *session) auditPacks(ctx context.Context) (listed int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	// A pack that is listed with a wrong size stays missing.
 	for _, o := range objects {
 		if sizes[o.Key] == o.Size {
 			delete(missing, o.Key)

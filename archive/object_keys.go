@@ -10,7 +10,7 @@ import (
 
 // Keys in the folder of a cluster.
 const (
-	ownerKey   = "owner"
+	ownerKey   = "owner" // has the token with which a leader marks the folder as its cluster's
 	trialKey   = "trial" // exists for a moment when the archive is switched on
 	packFolder = "packs/"
 )

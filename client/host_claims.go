@@ -66,13 +66,15 @@ type ClaimedRun struct {
 	Limit       *event.Limit `json:"limit,omitempty"`
 	// CallerStatus is the status with which that run has ended, if this run is a deferred child.
 	CallerStatus event.Status `json:"callerStatus,omitempty"`
-	// ClockAhead is about how far the time of the log was ahead of this machine's clock at the claim, and never more than
-	// that. It can be negative. Clock has further comparisons of the clocks. It is nil if the node has an older version.
+	// ClockAhead estimates the time of the log minus this machine's clock, at the claim. It can be negative. The estimate ignores
+	// how long the response was under way, so the true difference is never smaller. Clock has further comparisons of the clocks.
+	// Clock is nil if the node has an older version.
 	ClockAhead time.Duration `json:"-"`
 	Clock      *ClaimClock   `json:"-"`
 	// SkippedMs is how far tests had moved the time of a temporary node; see [Client.AwaitSkips]. Other nodes leave it nil.
 	SkippedMs *int64 `json:"-"`
-	// Stay is how long a host may keep the run while it only waits for children, to save replays.
+	// Stay is for a run that only waits for its children. Normally its host releases it, and it is replayed when a child ends. To
+	// save that replay, the host may keep the run for this time.
 	Stay time.Duration `json:"-"`
 	// Input is the RunAgentInput of the run, or {}. Messages are those of its branch, up to the user's message. The cluster
 	// leaves them out if they are large or take long to read. They are then nil: use [Client.Events] and [Client.Branch].
@@ -98,7 +100,8 @@ type ClaimedRun struct {
 type ClaimClock struct {
 	// MostAhead is the upper bound for what ClaimedRun.ClockAhead estimates.
 	MostAhead time.Duration
-	// Leaps is how far the time of the log has moved while no leader has measured it. Only differences matter.
+	// Leaps is the sum of the jumps of the log's time between the terms of leaders. If it has grown since an earlier claim, up to
+	// that much less time may have passed than the log's time says.
 	Leaps time.Duration
 	// ClusterAhead is how far the clock that a majority of the nodes has reached was ahead. Interrupts expire by that clock.
 	ClusterAhead time.Duration
@@ -214,8 +217,9 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 		}
 		if got.Leaps != nil {
 			run.Clock = &ClaimClock{
-				// The node has read its time between requestedAt and respondedAt. ClockAhead assumes the second, and this the first.
-				MostAhead:    run.ClockAhead + max(respondedAt.Sub(run.requestedAt), 0) + time.Millisecond, // now is rounded down
+				// The node has read its time between run.requestedAt and respondedAt. ClockAhead assumes respondedAt, and
+				// MostAhead assumes run.requestedAt. It adds 1 ms, because the node's time is rounded down.
+				MostAhead:    run.ClockAhead + max(respondedAt.Sub(run.requestedAt), 0) + time.Millisecond,
 				Leaps:        time.Duration(*got.Leaps) * time.Millisecond,
 				ClusterAhead: time.UnixMilli(int64(got.Clock)).Sub(respondedAt),
 			}
@@ -225,7 +229,7 @@ func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) (
 }
 
 // Hold returns the handle of a run that [Client.Claim] has returned, like [Client.Start]. It sends no request. So
-// Handle.Run has only what the claim has told, and its Open is nil.
+// Handle.Run has only what the claim has told. Its field Open, which lists the unfinished messages and tool calls, is nil.
 func (c *Client) Hold(ctx context.Context, claimed ClaimedRun) *Handle {
 	run := event.Run{
 		RunID: claimed.RunID, ThreadID: claimed.ThreadID, Agent: claimed.Agent, Status: event.StatusRunning,

@@ -25,7 +25,8 @@ type Span struct {
 	Kind SpanKind
 	ID   string
 	Lane string // the subagent that opened it; empty: the run's own agent
-	// Chunked says that a *_CHUNK opened the span. It has no END, and ends with the next chunk stream of the same agent.
+	// Chunked says that the span consists of *_CHUNK events: it is a "chunk stream". It has no END, so other events end it, such
+	// as the next chunk stream of the same agent.
 	Chunked bool
 	// Ended says that a tool call has its END. The span stays in the list until the call has its result.
 	Ended bool

@@ -11,12 +11,14 @@ import (
 
 // An interrupt can set conditions for its decision: an expiry time, a permission, and the form of the payload. This file reads
 // these conditions from RUN_FINISHED, and checks the decisions in the RUN_STARTED of the resuming run.
+//
+// "Bare or wrapped" means that an event can also be inside the JSON record of a stream: see [Wrap].
 
 // Terms are the conditions of an interrupt: until when, by whom and how it can be resumed.
 type Terms struct {
 	ExpiresAt       Time // 0: never
-	NeedsWrite      bool // see [NeedsKey]
-	ExpectsApproval bool // see [ExpectsKey]
+	NeedsWrite      bool // only a credential with the permission write can resume it; see [NeedsKey]
+	ExpectsApproval bool // the decision's payload needs the boolean field approved; see [ExpectsKey]
 }
 
 // Expired reports whether the time for a decision is over.
@@ -37,8 +39,8 @@ func InterruptsOf(raw []byte) []byte {
 	return scan.Member(scan.Member(bareOf(raw), "outcome"), "interrupts")
 }
 
-// AskedTerms returns the terms of the interrupts in a RUN_FINISHED, bare or wrapped, by their ids. If an id is repeated,
-// write or an approval is needed if one of them says so.
+// AskedTerms returns the terms of the interrupts in a RUN_FINISHED, bare or wrapped, by their ids. If several interrupts have
+// one id, NeedsWrite and ExpectsApproval are set if any of them sets them, and the last one gives the expiry time.
 func AskedTerms(raw []byte) map[string]Terms {
 	terms := make(map[string]Terms)
 	list := scan.Elements(InterruptsOf(raw))
@@ -163,11 +165,11 @@ func parseISOTime(text string) Time {
 	// Pad the fraction to milliseconds: ".5" is 500.
 	m[7] = (m[7] + "000")[:3]
 	part := func(i int) int { n, _ := strconv.Atoi(m[i]); return n } // an absent part is 0
-	ahead := part(9)*60 + part(10)
+	zoneMinutes := part(9)*60 + part(10)
 	if m[8] == "-" {
-		ahead = -ahead
+		zoneMinutes = -zoneMinutes
 	}
-	at := time.Date(part(1), time.Month(part(2)), part(3), part(4), part(5)-ahead, part(6), 0, time.UTC)
+	at := time.Date(part(1), time.Month(part(2)), part(3), part(4), part(5)-zoneMinutes, part(6), 0, time.UTC)
 	// 0 means "no time", so a time up to the start of 1970 becomes 1, which has expired too.
 	return Time(max(1, at.UnixMilli()+int64(part(7))))
 }

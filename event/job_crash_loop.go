@@ -23,10 +23,10 @@ type Suspicion struct {
 	// AtOnce is how many suspects the run's host may have, including this one. 0: any number.
 	AtOnce int
 
-	// Only clusters of [LevelEndings] have the rest.
+	// The other fields are used only from the cluster's feature level [LevelEndings] on.
 
-	// LateDeaths counts the deaths for which the number of other suspects on the host is not known. Most of them came after the
-	// leader had given the host further suspects. So after each one, the leader waits longer before it does that again.
+	// The leader lets a host run a suspect for a while before it gives that host further suspects. LateDeaths counts the deaths
+	// for which the number of suspects on the host is not known. Most of them came after that wait. So each one doubles it.
 	LateDeaths int
 	// Owed is how many steps must still finish. The step after them clears the suspicion.
 	Owed   int
@@ -42,7 +42,7 @@ type Streak struct {
 
 const (
 	streakGapMs = 60 * 60 * 1000
-	// streakGrace times maxTakeovers is the length up to which a streak counts as bad luck.
+	// A streak of up to streakGrace × maxTakeovers deaths counts as bad luck, and does not raise Owed.
 	streakGrace = 8
 	// owedAfterInterruption is Owed after a death in a step that must not repeat. An agent that learns of the interruption often
 	// calls its model and then the step again. Those steps must not count as progress.
@@ -51,12 +51,13 @@ const (
 	maxDoublings = 30
 )
 
-// suspectsDivisor says how quickly suspects are separated: from 1,000 to one in five deaths.
+// suspectsDivisor says how quickly suspects are separated. After a death, a host may have a quarter as many as the dead one had.
+// So 1,000 suspects on one host are alone after five further deaths.
 const suspectsDivisor = 4
 
-// AfterDeath returns the suspicion after one more death. company is the number of runs on that host that were as suspect
-// as this one, including it, or 0 if it is not known. The first death separates nothing, because most hosts die for
-// other reasons. Apply uses this rule, so it must stay stable.
+// AfterDeath returns the suspicion after one more death. company is the number of runs on the dead host that were as suspect
+// as this one, including it, or 0 if it is not known. With 1, no other run is as likely the cause, so the death is a strike.
+// The first death does not limit AtOnce, because most hosts die for other reasons. Apply uses this rule, so it must stay stable.
 func (s Suspicion) AfterDeath(company int) Suspicion {
 	if s.Deaths > 0 && company > 0 {
 		s.AtOnce = max(1, company/suspectsDivisor)
@@ -84,8 +85,9 @@ func (s Suspicion) AfterTakeover(company, maxTakeovers int, now Time) Suspicion 
 
 func (s Streak) over(now Time) bool { return now-s.Last >= streakGapMs }
 
-// AfterProgress returns the dispatch of a run that was taken over, after an append. Progress is a finished step. For an agent
-// without steps it is a new event, except those with which a host closes what the last one left open.
+// AfterProgress updates the suspicion of a run that was taken over, after an append. The [Suspicion] is a part of the run's
+// [Dispatch]. Progress is a finished step. For an agent without steps it is a new event, except those with which a host closes
+// what the last one left open.
 func (d Dispatch) AfterProgress(events []Event, now Time) Dispatch {
 	finished, interrupted := d.countProgress(events)
 	if interrupted > 0 && d.Deaths > 0 {

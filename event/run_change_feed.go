@@ -8,7 +8,7 @@ const (
 	ChangeCreated         ChangeKind = "created"
 	ChangeReady           ChangeKind = "ready" // it waits only for a host now
 	ChangeAcquired        ChangeKind = "acquired"
-	ChangeLapsed          ChangeKind = "lapsed"
+	ChangeLapsed          ChangeKind = "lapsed" // its lease has expired
 	ChangeReleased        ChangeKind = "released"
 	ChangeSleeping        ChangeKind = "sleeping" // its host has released it until a time, a message or the end of a call
 	ChangeCancelRequested ChangeKind = "cancelRequested"

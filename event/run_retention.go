@@ -57,10 +57,12 @@ func (c SetRetention) Kind() Kind {
 // Kind returns the command's number.
 func (PurgeRun) Kind() Kind { return KindPurgeRun }
 
-// encode writes one of these kinds:
+// encode writes one of two kinds. "flag [varint]" is a flag that says whether a varint follows.
 //
 //   - SetRetention: maximum age in ms flag [varint]; maximum number of runs flag [varint]
 //   - SetForgetting: as SetRetention; ms after which ids are forgotten varint
+//
+// MaxRuns is no time, but has the same form as one. So it uses the functions for optional milliseconds, too.
 func (c SetRetention) encode(dst []byte) []byte {
 	dst = appendOptionalMs(appendOptionalMs(dst, c.MaxAgeMs), c.MaxRuns)
 	if c.ForgetAfterMs != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // filtered wraps the handler of a route, so that it first rejects query parameters that look like filters but that the
-// route does not apply. A route that ignored a filter would return too much, or change too much.
+// route does not apply, such as a misspelled thread_id. A route that ignored a filter would return too much, or change too much.
 func filtered(r *route) request.Handler {
 	if !strings.HasPrefix(r.path, "/v1/") {
 		return r.handler

@@ -62,8 +62,8 @@ func (c *connections) join(id string, session event.ThreadID, from event.ThreadC
 	conn.changed = make(chan struct{})
 }
 
-// rejoin adds a client that loads or resumes a session, and queues the replay of earlier messages for its stream. It reports
-// whether the client has a stream.
+// rejoin adds a client that loads or resumes a session, and queues r for its stream. r is the replay: what the client gets again,
+// such as earlier messages. The live events follow from r.until. rejoin reports whether the client has a stream.
 func (c *connections) rejoin(id string, session event.ThreadID, r *replay) (streaming bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

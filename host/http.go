@@ -46,8 +46,9 @@ func (h *endpoint) routes() http.Handler {
 		h.connections.forget(r.PathValue("connection"))
 		w.WriteHeader(http.StatusNoContent)
 	})
-	// The relay in the parent process keeps the agent's login across restarts of this worker process. It gets the login in the
-	// response to authenticate or logout (see post), and sends it with every request.
+	// This code runs in a worker process. Its parent relays the requests to it (package front), and keeps the agent's login
+	// across restarts of the worker. The parent gets the login in the response to authenticate or logout (see post), and sends
+	// it with every request.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if login, err := base64.StdEncoding.DecodeString(r.Header.Get(front.LoginHeader)); err == nil {
 			h.agent.offerLogin(login)
@@ -56,8 +57,8 @@ func (h *endpoint) routes() http.Handler {
 	})
 }
 
-// agentDescription describes the agent in the form that the published client of this HTTP API expects from a server. Its SDK reads
-// from the description the options that a session does not set.
+// agentDescription describes the agent in the form that the published client library of this HTTP API expects from a server.
+// If a session does not set an option, that library reads it from the description.
 func (h *endpoint) agentDescription() []byte {
 	return fmt.Appendf(nil, `{"id":%q,"installed":true,"credentialsAvailable":true,"configOptions":[],"capabilities":`+
 		`{"textMessages":true,"streamingDeltas":true,"reasoning":true,"toolCalls":true,"toolResults":true,"permissions":true,"sessionLifecycle":true}}`, h.cfg.Agent)

@@ -11,7 +11,7 @@ import (
 // Before a host gives a run's input to the agent, it writes the event acp.handed, called the mark. This file reads the mark, from
 // which a later host learns whether the agent may have acted on the input.
 
-// markedWithin is how many events of a run are searched for the mark.
+// markedWithin is how many events are searched for the mark, from the beginning of the run. A later mark is not found.
 const markedWithin = 100
 
 // progress says how far a run has come.

@@ -69,7 +69,7 @@ func (r *runWriter) add(events ...event.Event) {
 		return
 	}
 	for _, e := range events {
-		e = translation.Fit(e, translation.MaxEvent)
+		e = translation.Fit(e, translation.MaxEvent) // shortens an event that is too large for the log
 		r.queue = append(r.queue, e)
 		r.bytes += len(e.Raw)
 	}
@@ -157,7 +157,8 @@ func (r *runWriter) mayLinger() bool {
 
 // takeBatch removes as many events from the queue as fit into one append, and at least one. The caller holds r.mu.
 func (r *runWriter) takeBatch() []event.Event {
-	// size counts the JSON array: its two brackets, and a comma for each event.
+	// size counts the JSON array: its two brackets, and a comma for each event. A batch of several events stays 1 KiB below the
+	// limit.
 	n, size := 0, 2
 	for n < min(len(r.queue), event.MaxBatchEvents) && (n == 0 || size+len(r.queue[n].Raw) < event.MaxBatchBytes-1024) {
 		size += len(r.queue[n].Raw) + 1
@@ -165,7 +166,7 @@ func (r *runWriter) takeBatch() []event.Event {
 	}
 	batch := r.queue[:n:n]
 	r.queue = r.queue[n:]
-	r.bytes -= size - 2 - n
+	r.bytes -= size - 2 - n // r.bytes counts only the events, without brackets and commas
 	return batch
 }
 

@@ -47,12 +47,12 @@ func (n *Names) Event(raw []byte) []byte {
 func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
 	names := &transcript.(*transcriptFold).ids
 	for i := range interrupts {
-		call, renamed := names.interruptCalls[interrupts[i].InterruptID]
+		uniqueID, renamed := names.interruptCalls[interrupts[i].InterruptID]
 		callID := scan.Member(interrupts[i].Interrupt, "toolCallId")
 		if !renamed || !scan.IsString(callID) {
 			continue
 		}
 		at := cap(interrupts[i].Interrupt) - cap(callID) // callID is a slice of the interrupt, so its capacity shows where it starts
-		interrupts[i].Interrupt = json.RawMessage(splice(interrupts[i].Interrupt, []edit{{at, at + len(callID), quote(call)}}))
+		interrupts[i].Interrupt = json.RawMessage(splice(interrupts[i].Interrupt, []edit{{at, at + len(callID), quote(uniqueID)}}))
 	}
 }

@@ -39,8 +39,9 @@ func assignable(c *event.CreateRun) bool {
 	return c.Started != nil && c.Holder == "" && c.StartAt == 0 && c.Limit == (event.Limit{}) && !c.Retry
 }
 
-// creations returns the commands of a group whose runs can be assigned. An assignment costs about as much as the creation of
-// its run. So only an entry that is at most half full can get assignments.
+// creations returns the commands of a group whose runs can be assigned. A group has the commands that become one entry. An
+// assignment costs about as much as the creation of its run. So the entry must have room for as many commands, and as much
+// cost, again.
 func (g *group) creations() (all []creation) {
 	if !g.fits(len(g.commands), len(g.commands)*assignmentBytes, g.cost) {
 		return nil
@@ -59,7 +60,8 @@ func (g *group) creations() (all []creation) {
 	return all
 }
 
-// reserve returns the assignments for the entry of a group. The caller must call finish with them.
+// reserve returns the assignments for the entry of a group. lt is the leader term in which it is proposed. The caller must call
+// finish with the assignments.
 func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment) {
 	creations := g.creations()
 	if len(creations) == 0 || a.state.Roster().Level < event.KindClaimNewRuns.Level() {
@@ -102,6 +104,8 @@ func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []e
 	if len(assignments) == 0 {
 		return
 	}
+	// The lessor manages the leader's leases and claims, and l.core is its state in memory. That state belongs to one leader term
+	// (servedTerm). It is changed only if that is still the term of the entry.
 	l := a.lessor
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -80,7 +80,7 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 			return nil, err
 		}
 	}
-	registry := c.registry(false)
+	registry := c.registry(false) // for metrics. false: the node is not suspended
 	if err := n.openLog(registry); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		Logger:           c.Logger,
 		Registerer:       registry,
 		Fatal:            n.fail,
-		Answer:           n.archive.Answer,
+		Answer:           n.archive.Answer, // handles the requests that the archives of other nodes send
 		OnStopped:        n.archive.FinishBackup,
 	}
 	if c.disk != nil {
@@ -180,7 +180,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	}
 	if c.AdjustAPI != nil {
 		c.AdjustAPI(&api)
-		c.access = api.Access
+		c.access = api.Access // the hook can have replaced the checker of credentials, which the ports use, too
 	}
 	if n.gateway, err = gateway.New(api); err != nil {
 		return nil, err
@@ -193,6 +193,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	if n.tracer == nil {
 		return n.gateway, nil
 	}
+	// The tracer tells other nodes which events a traced request has written. They receive that through OnTraced.
 	n.tracer.ShareWith(n.raft.ShareTraced)
 	return n.tracer.Handler(n.gateway), nil
 }

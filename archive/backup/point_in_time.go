@@ -11,6 +11,8 @@ import (
 )
 
 // A point-in-time restore is given a time, but a replay needs a Raft index. This file finds that index. It begins at a base (a
+//
+// In these functions, objects downloads from the bucket, and listed has the names of the backup's bases and log objects.
 // copy of the state), and reads the log objects (ranges of Raft entries) after it.
 
 // searchedAtOnce is how many log objects the search for a time downloads together.
@@ -21,15 +23,15 @@ const searchedAtOnce = 64
 //
 // A binary search is not possible, because an entry can have a lower time than the entry before it. The log time at an index is
 // the highest time of all entries up to there. So indexAt reads the entries in order, and stops at the first one after t.
-func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (uint64, error) {
-	index, err := baseAt(ctx, objects, l, t)
+func indexAt(ctx context.Context, objects downloads, listed listing, t event.Time) (uint64, error) {
+	index, err := baseAt(ctx, objects, listed, t)
 	if err != nil {
 		return 0, err
 	}
 	decoder := newLogDecoder()
 	defer decoder.close()
 	var damage error // the error of the last object that was read. Objects can overlap, so the next one may make up for it
-	logs := slices.DeleteFunc(slices.Clone(l.logs), func(o logName) bool { return o.last <= index })
+	logs := slices.DeleteFunc(slices.Clone(listed.logs), func(o logName) bool { return o.last <= index })
 	for i, o := range logs {
 		if o.first > index+1 {
 			// No object has the entry after index: the backup has a gap.
@@ -56,7 +58,7 @@ func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (u
 		}
 	}
 	// No entry after t was found. That is right if the backup ends before t. Otherwise a gap or damage has stopped the search.
-	if index == l.end() {
+	if index == listed.end() {
 		return index, nil
 	}
 	if damage == nil {
@@ -66,9 +68,9 @@ func indexAt(ctx context.Context, objects downloads, l listing, t event.Time) (u
 }
 
 // baseAt returns the index of the newest base whose log time is not after t.
-func baseAt(ctx context.Context, objects downloads, l listing, t event.Time) (uint64, error) {
+func baseAt(ctx context.Context, objects downloads, listed listing, t event.Time) (uint64, error) {
 	var oldest event.Time
-	for _, base := range slices.Backward(l.bases) {
+	for _, base := range slices.Backward(listed.bases) {
 		info, err := baseInfo(ctx, objects.store, base)
 		switch {
 		case err != nil:

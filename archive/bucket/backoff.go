@@ -9,7 +9,8 @@ import (
 type permanentError struct{ error }
 
 // Refused reports whether the store has rejected a request, and will do so until an operator changes something.
-// A missing S3 bucket counts as a rejection. A missing directory (ErrNoDirectory, which wraps ErrNoBucket) does not.
+// A missing S3 bucket counts as a rejection. A store in a local directory that is missing (ErrNoDirectory, which wraps
+// ErrNoBucket) does not, so it is tried again sooner.
 func Refused(err error) bool {
 	_, permanent := errors.AsType[permanentError](err)
 	return permanent || errors.Is(err, ErrDenied) || errors.Is(err, ErrLocked) || errors.Is(err, ErrNoBucket) && !errors.Is(err, ErrNoDirectory)
@@ -17,8 +18,9 @@ func Refused(err error) bool {
 
 // Backoff gives the pauses between attempts that fail. Each request costs money, so a failure that lasts is repeated rarely.
 //
-// The pause doubles with each failure. After a rejection it doubles up to Most. Other failures usually end by themselves: their
-// pause stays at 8 times First, or at an eighth of the time since the first failure if that is more.
+// The pause doubles with each failure. After a rejection it doubles up to Most. Other failures usually end by themselves, so
+// their pause also stops growing at 8 times First, or at an eighth of the time since the first failure if that is more. With a
+// First of 1 s, that is 8 s in the first minute, and 75 s after ten minutes.
 type Backoff struct {
 	// First and Most are the shortest and the longest pause.
 	First, Most time.Duration

@@ -145,7 +145,8 @@ func callRows(r *event.Run, history []byte) []callRow {
 }
 
 // payloadOf returns the arguments or the result of a call: the text of a string, or else the JSON. The text is often
-// JSON itself, and queries parse it. So its escapes must be whole characters too.
+// JSON itself, and queries parse it. So in such a text, too, an escaped half of a surrogate pair, such as \ud83d alone, is
+// replaced by \ufffd.
 func payloadOf(value []byte) *string {
 	text := textOf(value)
 	if text == nil {

@@ -41,19 +41,20 @@ func Defer(ctx context.Context, name string, child Child, on ...event.Status) er
 		}
 	}
 	call.Defer = &client.Deferral{On: on}
-	t, err := nextStepCall(ctx, name)
+	step, err := nextStepCall(ctx, name)
 	if err != nil {
 		return err
 	}
-	_, err = resultOf[any](ctx, t, func(_ context.Context, t stepCall, begin record) (record, error) {
-		state, err := t.createChild(begin, call)
+	// resultOf calls this function only if the step has no stored outcome yet.
+	_, err = resultOf[any](ctx, step, func(_ context.Context, step stepCall, begin record) (record, error) {
+		state, err := step.createChild(begin, call)
 		if err != nil {
 			return record{}, err
 		}
 		if state.Error != "" {
-			return t.storeOutcome(record{Error: &state.Error, Cause: state.Cause, Code: state.Code})
+			return step.storeOutcome(record{Error: &state.Error, Cause: state.Cause, Code: state.Code})
 		}
-		return t.storeOutcome(record{Value: json.RawMessage("null")})
+		return step.storeOutcome(record{Value: json.RawMessage("null")})
 	})
 	return err
 }

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// Text returns the decoded text of a JSON string's body. The result can alias body.
+// Text returns the decoded text of a JSON string's body, which is what stands between its quotes. The result can alias body.
 func Text(body []byte) []byte {
 	if bytes.IndexByte(body, '\\') < 0 {
 		return body
@@ -27,6 +27,7 @@ func Unescape(body []byte) []byte {
 		if body[i+1] == 'u' {
 			if u := hex4(body, i+2); u >= 0 {
 				i += 6
+				// A high surrogate (D800 to DBFF) that is followed by a low one (DC00 to DFFF) is one code point above FFFF.
 				if u >= 0xd800 && u < 0xdc00 && i+1 < len(body) && body[i] == '\\' && body[i+1] == 'u' {
 					if lo := hex4(body, i+2); lo >= 0xdc00 && lo < 0xe000 {
 						u = 0x10000 + (u-0xd800)<<10 + (lo - 0xdc00)
@@ -64,6 +65,7 @@ func hex4(b []byte, i int) int {
 	return u
 }
 
+// appendWTF8 appends the code point u. utf8.AppendRune would replace a surrogate by U+FFFD, so its three bytes are written here.
 func appendWTF8(out []byte, u int) []byte {
 	if u >= 0xd800 && u < 0xe000 {
 		return append(out, 0xe0|byte(u>>12), 0x80|byte(u>>6)&0xbf, 0x80|byte(u)&0xbf)

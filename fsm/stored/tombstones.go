@@ -9,8 +9,11 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// Tombstones reads what deleted runs have left in a view: their names, which are their ids, and their positions ("places") in their
-// threads. The leader searches them for those that can be removed. One goroutine can use it, and must close it.
+// A deleted run leaves tombstones: its name, which is its id, and its position ("place") in its thread. The leader scans the
+// state for those that can be removed.
+
+// Tombstones has the reads for that scan, on one view of the state, which is a read transaction of Badger. It returns the entries
+// of live runs, too. One goroutine can use it, and must close it.
 type Tombstones struct {
 	txn            *badger.Txn
 	positions      *badgerdb.Cursor
@@ -35,8 +38,12 @@ func (t *Tombstones) Time() (event.Time, error) {
 	return mt.Now, err
 }
 
-// EachName calls f with the names of runs, from a key on, or from the beginning if that is nil. It returns the key for which
-// f has returned false, the position after a key that has caused an error, or nil at the end.
+// EachName calls f with the names of runs, from a key on, or from the beginning if that is nil. next is where a later call can
+// continue:
+//
+//   - If f returns false, it is the key of that name.
+//   - After an error, it is the position after the key that has caused it.
+//   - At the end, it is nil.
 func (t *Tombstones) EachName(from []byte, f func(event.RunID, NameEntry) (bool, error)) (next []byte, err error) {
 	return t.each(KeyName, from, func(key, value []byte) (bool, error) {
 		n, err := DecodeName(value)
@@ -65,6 +72,7 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 	}
 	bounds.each(t.txn, func(item *badger.Item) (more bool) {
 		var value []byte
+		// A sealed value ends with a checksum. Unseal checks and removes it.
 		if value, err = badgerdb.Sealed(t.txn, item); err == nil {
 			value, err = badgerdb.Unseal(item.Key(), value)
 		}
@@ -83,7 +91,7 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 	return next, err
 }
 
-// Place is [GetPlace]. It costs less if the positions come in order.
+// Place returns the run or the tombstone at a position of a thread, like [GetPlace]. It costs less if positions come in order.
 func (t *Tombstones) Place(at Place) (Placed, error) {
 	value, found, err := t.positions.LookUp(positionKey(at))
 	// A position must exist. GetPlace returns the error for a missing one.

@@ -2,11 +2,14 @@ package access
 
 import "github.com/runlog/runlog/event"
 
-// ListRuns is [Caller.List] for lists of runs and of their changes. A run is visible if a granted prefix covers its own
-// id, or that of its thread.
-func ListRuns(c *Caller) (longest string, visible func(event.RunID, event.ThreadID) bool, err error) {
-	longest, covers, err := c.List("")
-	return longest, func(run event.RunID, thread event.ThreadID) bool {
+// A credential can be limited to ids with certain prefixes. This file limits lists to what such a caller may see.
+
+// ListRuns returns what the caller may see in lists of runs and of their changes. A run is visible if a granted prefix covers its
+// own id, or that of its thread. commonPrefix is the longest text with which all granted prefixes begin: "acme:" for "acme:a" and
+// "acme:b". If the caller may read nothing, the result is an error.
+func ListRuns(c *Caller) (commonPrefix string, visible func(event.RunID, event.ThreadID) bool, err error) {
+	commonPrefix, covers, err := c.List("")
+	return commonPrefix, func(run event.RunID, thread event.ThreadID) bool {
 		return covers(string(run)) || covers(string(thread))
 	}, err
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// API serves claims. All fields except Skips are required.
+// API serves claims. A claim is the request with which a host asks for ready runs, and gets their leases. All fields except
+// Skips are required.
 type API struct {
 	Claims   Node
 	Runs     Reader
@@ -37,19 +38,19 @@ type Node interface {
 	Withdraw(ctx context.Context, key event.IdempotencyKey)
 	// CancelledRuns returns the open runs of a holder whose cancel was requested, according to this node's state.
 	CancelledRuns(holder event.HolderID) ([]event.LeaseView, error)
-	// WatchCancels subscribes to them.
+	// WatchCancels subscribes to changes of CancelledRuns.
 	WatchCancels(holder event.HolderID) flow.Watch
-	// Service asks the leader how each agent is served; see [raftlog.Claims.Service].
+	// Service asks the leader, for each agent, how many live hosts it has, and how long its oldest ready run has waited.
 	Service(ctx context.Context) (map[event.AgentName]raftlog.AgentService, error)
 	// RunsByAgent counts the open runs of each agent in this node's state. The caller owns the result.
 	RunsByAgent() (map[event.AgentName]*event.AgentStatus, error)
 	// Agents returns the settings of all agents.
 	Agents() *event.Agents
-	// Roster returns the level that all members support.
+	// Roster returns the cluster's members, and the feature level that all of them support.
 	Roster() *event.Roster
 }
 
-// Reader is the part of a node's own state that has the beginnings of runs.
+// Reader reads from this node's own state what a host needs to begin a claimed run, such as its input and its step records.
 type Reader interface {
 	hosthistory.Branches
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)

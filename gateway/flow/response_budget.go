@@ -18,7 +18,7 @@ type AnswerBudget struct {
 	mu      sync.Mutex
 	used    int64     // without outside
 	outside *share    // can be nil
-	waiting []*demand // each has a share or a slot of [Folds], which limits their number
+	waiting []*demand // the oldest first. [Folds] limits how many requests get here
 }
 
 // share is the memory of one request.
@@ -63,7 +63,7 @@ func (b *AnswerBudget) ceiling(s share) int64 {
 func (b *AnswerBudget) try(s *share, want share) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	defer b.admit()
+	defer b.admit() // a share that shrinks makes room for waiting requests
 	return b.change(s, want)
 }
 

@@ -26,6 +26,7 @@ func (s *Slots) Take(ctx context.Context) error {
 	tenant := tenantOf(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// A client that is not bound to one tenant has the tenant "", and may take the last slot.
 	if s.free == 0 || tenant != "" && s.byTenant[tenant] >= tenantShare*s.free {
 		return response.ErrOverloaded
 	}

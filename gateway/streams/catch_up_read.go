@@ -16,9 +16,9 @@ const maxCatchUp = 64 << 10
 // published client reads only one response and expects all messages in it.
 //
 // If the response cannot be completed, the connection is cut, so that it does not look complete.
-func (r *reads) writeToTail(c *gin.Context, s stream, v *event.Stream, from event.Offset, page *event.StreamPage) error {
+func (r *reads) writeToTail(c *gin.Context, s stream, head *event.Stream, from event.Offset, page *event.StreamPage) error {
 	end := min(page.Tail, from+maxCatchUp)
-	if !r.setMessageHeaders(c, v, from, end, page) {
+	if !r.setMessageHeaders(c, head, from, end, page) {
 		return nil
 	}
 	c.Writer.WriteHeader(http.StatusOK)
@@ -30,7 +30,7 @@ func (r *reads) writeToTail(c *gin.Context, s stream, v *event.Stream, from even
 		messages = messages[:min(len(messages), int(end-at))]
 		at += event.Offset(len(messages))
 		// The last two arguments say whether this part is the first and the last of the response.
-		err := r.writePart(c, v, messages, at-event.Offset(len(messages)) == from, at == end)
+		err := r.writePart(c, head, messages, at-event.Offset(len(messages)) == from, at == end)
 		free()
 		if err != nil {
 			panic(http.ErrAbortHandler) // a reader that was only too slow must not take the part for the whole
@@ -52,10 +52,10 @@ func (r *reads) writeToTail(c *gin.Context, s stream, v *event.Stream, from even
 }
 
 // writePart writes some of a response's messages. first and last tell whether they begin or end the response.
-func (r *reads) writePart(c *gin.Context, v *event.Stream, messages []event.Record, first, last bool) error {
+func (r *reads) writePart(c *gin.Context, head *event.Stream, messages []event.Record, first, last bool) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
-	isJSON := v.ContentType == event.JSONContentType // all parts together are one JSON array
+	isJSON := head.ContentType == event.JSONContentType // all parts together are one JSON array
 	if isJSON && first {
 		*buf = append(*buf, '[')
 	}
@@ -63,7 +63,7 @@ func (r *reads) writePart(c *gin.Context, v *event.Stream, messages []event.Reco
 		if isJSON && (i > 0 || !first) {
 			*buf = append(*buf, ',')
 		}
-		if err := r.live.AppendEvent(c, buf, string(v.Generation), &messages[i]); err != nil {
+		if err := r.live.AppendEvent(c, buf, string(head.Generation), &messages[i]); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,9 @@ import (
 )
 
 // This file serves GET on a stream: catch-up reads and long polls. tail.go serves server-sent events.
+//
+// A stream can be deleted and created again with the same name. Its generation tells the two apart. In this file, head is the
+// stream's state at the beginning of the request.
 
 // readQuery holds the parameters of a GET.
 type readQuery struct {
@@ -22,7 +25,7 @@ type readQuery struct {
 	start  bool // from the oldest message
 	now    bool // from the current tail
 	live   string
-	cursor string
+	cursor string // no position, but a number that keeps caches from repeating a response; see [cursor]
 }
 
 const (
@@ -62,6 +65,7 @@ func (api *API) get(c *gin.Context, s stream) error {
 		return err
 	}
 	ctx := c.Request.Context()
+	// Wait until this node has all writes that were acknowledged before the request.
 	if err := api.replica.Freshen(ctx); err != nil {
 		if q.live == liveSSE && response.ProblemOf(err).Code == response.CodeUnavailable {
 			// An EventSource stops for good at a 503. After an empty response, it asks again.
@@ -69,15 +73,16 @@ func (api *API) get(c *gin.Context, s stream) error {
 		}
 		return err
 	}
-	v, err := s.head(ctx)
+	head, err := s.head(ctx)
 	if err != nil {
 		return err
 	}
-	if err := s.touch(ctx, &v); err != nil {
+	// A read extends the life of a stream with a TTL.
+	if err := s.touch(ctx, &head); err != nil {
 		return err
 	}
 	if q.now {
-		q.from = v.Tail
+		q.from = head.Tail
 	}
 	// The change feed deletes its old messages, so its start is not offset 0.
 	if t, ok := s.(trimmed); ok && q.start {
@@ -85,29 +90,29 @@ func (api *API) get(c *gin.Context, s stream) error {
 			return err
 		}
 	}
-	if q.from > v.Tail {
-		c.Writer.Header()["Stream-Next-Offset"] = []string{formatOffset(v.Tail)}
-		return &event.OffsetOutOfRange{Offset: q.from, Tail: v.Tail}
+	if q.from > head.Tail {
+		c.Writer.Header()["Stream-Next-Offset"] = []string{formatOffset(head.Tail)}
+		return &event.OffsetOutOfRange{Offset: q.from, Tail: head.Tail}
 	}
 	switch {
 	case q.live == liveSSE:
-		return api.reads.tail(c, s, &v, q)
+		return api.reads.tail(c, s, &head, q)
 	case q.live == liveLongPoll:
-		return api.reads.poll(c, s, &v, q)
+		return api.reads.poll(c, s, &head, q)
 	case q.now:
-		return respondAtTail(c, &v)
+		return respondAtTail(c, &head)
 	}
-	return api.reads.catchUp(c, s, &v, q)
+	return api.reads.catchUp(c, s, &head, q)
 }
 
 // respondAtTail responds to a read with offset=now. The response has no message, only the tail's offset.
-func respondAtTail(c *gin.Context, v *event.Stream) error {
-	showStream(c, v)
+func respondAtTail(c *gin.Context, head *event.Stream) error {
+	showStream(c, head)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
 	h["Stream-Up-To-Date"] = isTrue
 	c.Writer.WriteHeader(http.StatusOK)
-	if v.ContentType == event.JSONContentType {
+	if head.ContentType == event.JSONContentType {
 		_, _ = c.Writer.WriteString("[]")
 	}
 	return nil
@@ -137,7 +142,7 @@ func (r *reads) readPiece(ctx context.Context, s stream, from event.Offset, most
 }
 
 // catchUp responds to a read that is not live.
-func (r *reads) catchUp(c *gin.Context, s stream, v *event.Stream, q readQuery) error {
+func (r *reads) catchUp(c *gin.Context, s stream, head *event.Stream, q readQuery) error {
 	page, free, err := r.readPiece(c.Request.Context(), s, q.from, pageBytes)
 	if err != nil {
 		return err
@@ -146,37 +151,37 @@ func (r *reads) catchUp(c *gin.Context, s stream, v *event.Stream, q readQuery) 
 	// If the first read has not reached the tail, the response continues in parts. page.Next is set only if the stream has
 	// left out messages that the caller may not see. The end of such a response is not known in advance, so it has one page.
 	if n := len(page.Messages); n > 0 && page.Next == 0 && q.from+event.Offset(n) < page.Tail {
-		return r.writeToTail(c, s, v, q.from, &page)
+		return r.writeToTail(c, s, head, q.from, &page)
 	}
-	return r.writeMessages(c, v, q.from, &page)
+	return r.writeMessages(c, head, q.from, &page)
 }
 
 // writeMessages responds with a page of messages.
-func (r *reads) writeMessages(c *gin.Context, v *event.Stream, from event.Offset, page *event.StreamPage) error {
-	if !r.setMessageHeaders(c, v, from, page.After(from), page) {
+func (r *reads) writeMessages(c *gin.Context, head *event.Stream, from event.Offset, page *event.StreamPage) error {
+	if !r.setMessageHeaders(c, head, from, page.After(from), page) {
 		return nil
 	}
 	size := 0
 	for i := range page.Messages {
 		size += len(page.Messages[i].Raw)
 	}
-	if v.ContentType == event.JSONContentType {
+	if head.ContentType == event.JSONContentType {
 		size += len("[]") + max(0, len(page.Messages)-1)
 	}
 	c.Writer.Header()["Content-Length"] = []string{strconv.Itoa(size)}
 	defer flow.RestoreDeadline(c)
 	c.Writer.WriteHeader(http.StatusOK)
-	_ = r.writePart(c, v, page.Messages, true, true) // the client may be gone
+	_ = r.writePart(c, head, page.Messages, true, true) // the client may be gone
 	return nil
 }
 
 // setMessageHeaders sets the headers of a response with the messages between two offsets. If the reader already has
 // this response, it sends 304 and returns false.
-func (r *reads) setMessageHeaders(c *gin.Context, v *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
+func (r *reads) setMessageHeaders(c *gin.Context, head *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
 	atTail := end == page.Tail
 	closed := atTail && page.Closed
 	h := c.Writer.Header()
-	h["Content-Type"] = []string{v.ContentType}
+	h["Content-Type"] = []string{head.ContentType}
 	h["Stream-Next-Offset"] = []string{formatOffset(end)}
 	h["Cache-Control"] = revalidate
 	if atTail {
@@ -187,8 +192,8 @@ func (r *reads) setMessageHeaders(c *gin.Context, v *event.Stream, from, end eve
 	if closed {
 		h["Stream-Closed"] = isTrue
 	}
-	// The ETag names the generation from which the messages really come. The stream can have been replaced since v was read.
-	named := *v
+	// The ETag names the generation from which the messages really come. The stream can have been replaced since head was read.
+	named := *head
 	named.Generation = page.Generation
 	etag := r.etags.of(&named, from, end, closed)
 	h["Etag"] = []string{etag}
@@ -229,7 +234,7 @@ func appendMessages(dst []byte, contentType string, messages []event.Record) []b
 //
 // A message that is appended together with a close is always visible before the close. So the response has the
 // message, and never only the end.
-func (r *reads) poll(c *gin.Context, s stream, v *event.Stream, q readQuery) error {
+func (r *reads) poll(c *gin.Context, s stream, head *event.Stream, q readQuery) error {
 	defer flow.RestoreDeadline(c)
 	cursor := newCursor(q.cursor, time.Now())
 	watch := s.watch()
@@ -242,7 +247,7 @@ func (r *reads) poll(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 		}
 		// The poll ends with messages, with the close of the stream, or if another stream has got its name. In these cases,
 		// the code below frees the page's memory.
-		if found = len(page.Messages) > 0 || page.Closed || page.Generation != v.Generation; !found {
+		if found = len(page.Messages) > 0 || page.Closed || page.Generation != head.Generation; !found {
 			free()
 			q.from = page.After(q.from)
 		}
@@ -251,14 +256,15 @@ func (r *reads) poll(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 	switch {
 	case err != nil:
 		return err
-	case page.Generation != v.Generation:
+	case page.Generation != head.Generation:
 		free()
 		return event.ErrStreamNotFound // another stream has the name now
 	case len(page.Messages) > 0:
 		defer free()
 		c.Writer.Header()["Stream-Cursor"] = []string{cursor.next(time.Now())}
-		return r.writeMessages(c, v, q.from, &page)
+		return r.writeMessages(c, head, q.from, &page)
 	}
+	// The page of a closed stream was kept above. After a timeout, it has been freed already.
 	if page.Closed {
 		free()
 	}

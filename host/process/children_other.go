@@ -24,9 +24,9 @@ func collectOrphans(context.Context) (start func(*exec.Cmd) error) { return (*ex
 
 // endChildren kills all processes below this one, and all processes that they have started.
 func endChildren() {
-	// A mark has four words: the machine, the process id and the start time of the host's parent process, and the host's name. The
-	// first three identify the process. If this process is a worker, it has inherited the mark of its parent (given[1] is the
-	// parent's id), and so have its children. That mark is then the one to look for.
+	// The mark in the environment of an agent's processes has four words: machine, process id, start time and host name. The
+	// first three identify the process that has set it. Usually that is this process. But a worker and its children inherit
+	// the mark of the worker's parent. So if the process id in the inherited mark (given[1]) is the parent's, look for that mark.
 	me, mark := strconv.Itoa(os.Getpid()), thisProcess().String()
 	if given := strings.Fields(os.Getenv(markVariable)); len(given) > 3 && given[1] == strconv.Itoa(os.Getppid()) {
 		mark = strings.Join(given[:3], " ")
@@ -46,8 +46,8 @@ func hasMark(environment []string, prefix string) bool {
 	return strings.Contains(strings.Join(environment, " "), prefix)
 }
 
-// endMarked kills this user's processes for which ends returns true, until there are none left.
-func endMarked(ends func(pid int, parent string, environment []string) bool) {
+// endMarked kills this user's processes for which mustKill returns true, until there are none left.
+func endMarked(mustKill func(pid int, parent string, environment []string) bool) {
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		// -x includes processes without a terminal, -E appends the environment to the command, and -ww keeps lines whole.
 		ps := exec.Command("ps", "-xEww", "-o", "pid=,ppid=,command=")
@@ -65,7 +65,7 @@ func endMarked(ends func(pid int, parent string, environment []string) bool) {
 			if err != nil || pid == os.Getpid() || ps.Process != nil && pid == ps.Process.Pid {
 				continue
 			}
-			if i := strings.Index(line, markVariable+"="); ends(pid, fields[1], markIn(line, i)) {
+			if i := strings.Index(line, markVariable+"="); mustKill(pid, fields[1], markIn(line, i)) {
 				found = true
 				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended already
 			}

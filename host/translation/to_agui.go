@@ -12,7 +12,8 @@ import (
 const maxKnownCalls = 1000
 
 // Scribe translates the ACP updates of one run into AG-UI events. It keeps track of the open message, and of the tool calls of the
-// turn. A turn is the agent's work on one prompt, and has a further run after each permission request.
+// turn. A turn is the agent's work on one prompt, and has a further run after each permission request. Such a
+// request ends its run with an interrupt.
 //
 // ACP clients must later get the same updates again ([Reader]). So an event carries the original update in its field rawEvent,
 // unless the update can be rebuilt from the event.
@@ -87,8 +88,8 @@ type update struct {
 	Meta       json.RawMessage `json:"_meta"`
 }
 
-// Update returns the events of one update. Exactly one of them contains the update for later readers. A user's
-// own message has no event, because only a loaded session repeats it.
+// Update returns the events of one update. Only one of them represents the update for [Reader], so that a client gets it once.
+// A chunk of a user's message gives no event, because an agent sends it only when it repeats the history of a loaded session.
 func (s *Scribe) Update(raw json.RawMessage) []event.Event {
 	var u update
 	if json.Unmarshal(raw, &u) != nil {
@@ -109,7 +110,7 @@ func (s *Scribe) Update(raw json.RawMessage) []event.Event {
 	case "plan":
 		return events(s.plan(raw))
 	case "session_info_update":
-		s.readCodexStatus(u.Meta)
+		s.readCodexStatus(u.Meta) // the agent Codex reports the failure of its model here
 	}
 	return events(rawEvent(raw))
 }
@@ -169,7 +170,8 @@ func role(kind string) string {
 	return "assistant"
 }
 
-// nextID returns the id of the next message. Thoughts have a different form of id.
+// nextID returns the id of the next message. In epoch 2 of run abc, a third message gets "abc-m2.3", or "abc-r2.3" if it is a
+// thought. [EndMessage] tells the two kinds apart by that letter.
 func (s *Scribe) nextID(kind string) string {
 	letter := "m"
 	if kind == "REASONING_MESSAGE" {

@@ -11,13 +11,15 @@ import (
 
 const module = "github.com/runlog/runlog"
 
-// withoutTag begins the version of a build that knows no tag. It is above 1.0.0, which all early packages had.
+// withoutTag begins the version of a build that knows no tag. Early builds served their npm and pip packages as 1.0.0, so this
+// one is higher.
 const withoutTag = "v1.0.1-0."
 
 // release is the version of a released binary. The linker sets it.
 var release string
 
-// Of returns the version of this build, which serves these packages. The same source with the same flags gets the same one.
+// Of returns the version of this build. packages are the embedded files of the JavaScript and Python packages, which a node
+// serves under that version. The same source with the same flags gets the same version.
 //
 //	v1.2.0                                  a release
 //	v1.2.1-0.20260102030405-0123456789ab    a later commit, with its time and hash
@@ -46,7 +48,7 @@ func recorded(info *debug.BuildInfo) string {
 	return ""
 }
 
-// complete adds to a version of Go what installers need to tell it from earlier ones.
+// complete adds to the version that Go has recorded what package installers need to tell it from earlier ones.
 func complete(version string, hash func() string) string {
 	// Go has recorded no version, or "(devel)".
 	if !strings.HasPrefix(version, "v") {

@@ -29,12 +29,18 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(history.calls), Results: sortedIDs(history.results)}
 	for i, rec := range history.records {
 		content := withoutUsage(scan.Member(contents.events[eventRef{rec.run, rec.offset}], "event"))
+		// ByCancel says that the retry was created under the newest rules (from level 16 on). Older retries must keep the records
+		// with which they began, so they get neither of the next two fields. "ms" is how long the host has needed for the step.
 		if history.note.ByCancel {
 			content = withElapsedMs(content, rec.elapsedMs)
 		}
+		// An optional record is of a step that the agent need not call again. Hosts hand over the results of such steps in
+		// the order of "turn". A record after the step to which a retry has gone back (behindCut) only counts as an attempt,
+		// and gets no turn.
 		if history.note.ByCancel && rec.optional && !rec.behindCut {
 			content = withNumber(content, "turn", int64(i))
 		}
+		// An interrupt in the record that has expired before the retry began gets its original duration again.
 		out.Records = append(out.Records, event.RetriedRecord{
 			Event:    withRenewedExpiry(content, rec.time, retry.StartedAt),
 			Events:   contents.eventsOf(rec.run, &rec.record),
@@ -44,8 +50,8 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	return out, nil
 }
 
-// Outrun returns the steps of the chain that have lost a race, and have no outcome. The agent has gone on, so the
-// retry leaves their children as they are.
+// Outrun returns the steps of the chain that have lost a race, for example against a timeout, and have no outcome. The agent
+// has gone on without them, so the retry does not continue their child runs.
 func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 	history, err := readChainOfRetry(log, chain, retry)
 	if err != nil {
@@ -54,24 +60,28 @@ func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 	return history.plan.report.outrun, nil
 }
 
-// PlanRetry returns the beginning of the run id, which continues the chain as note says. causes are the steps whose failures
-// have ended the last run, or that its timeout has cut off. If the retry would repeat effects or could not work, the error is an
-// *[event.NotRetryable].
+// PlanRetry returns what the RUN_STARTED of a new retry needs. id is the retry's run id, and note has its options. causes are
+// the steps whose failures have ended the last run, or that its timeout has cut off. If the retry would repeat effects or could
+// not work, the error is an *[event.NotRetryable].
 func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (plan event.RetryPlan, causes []string, err error) {
 	history, err := readChainToPlan(log, chain, note)
 	switch {
 	case err != nil:
 		return plan, nil, err
+	// A step has begun after the failure. It may have undone earlier work, as a refund does, so the user must force the retry.
 	case history.failure.laterStep != "" && !note.Forced:
 		return plan, nil, &event.NotRetryable{Reason: event.RetryLaterStep, Step: history.failure.laterStep}
+	// The finished steps keep their events. Only what is unfinished is "left over", which means that transcripts leave it out.
 	case history.hasSteps:
 		plan.Leftover = event.Leftover{Messages: sortedIDs(history.openMessages), Calls: sortedIDs(history.openCalls)}
+	// The agent has called tools without steps, so a retry would call them again.
 	case history.usedTools:
 		return plan, nil, &event.NotRetryable{Reason: event.RetryNoSteps}
 	default: // the agent writes all its messages again
 		plan.Leftover.Messages = sortedIDs(history.allMessages)
 	}
 	plan.Input = history.inputOfRetry(id, chain[len(chain)-1].ID)
+	// Only the newest rules (ByCancel) report the steps that keep their outcome by a guess (Doubts), and those that go on.
 	if note.ByCancel {
 		plan.Doubts, plan.Continued = history.plan.report.doubts, history.plan.report.continued
 	}
@@ -81,7 +91,8 @@ func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (pla
 // readChainToPlan is [readChain] for a retry that does not exist yet. It also checks that the records are not too large for a host.
 func readChainToPlan(log Log, chain []*Run, note event.RetryNote) (*chainHistory, error) {
 	history, err := readChain(log, chain, note)
-	if err == nil && history.bytes > MaxBytes/2 { // an event can count twice
+	// Only the excerpt gives the exact size. It counts an event once for each use, so it can be twice as large as all events.
+	if err == nil && history.bytes > MaxBytes/2 {
 		_, err = history.excerpt(log)
 	}
 	if errors.Is(err, errTooLarge) {
@@ -90,7 +101,8 @@ func readChainToPlan(log Log, chain []*Run, note event.RetryNote) (*chainHistory
 	return history, err
 }
 
-// inputOfRetry returns [event.RetryPlan.Input].
+// inputOfRetry returns the input for the RUN_STARTED of the retry id: that of the chain's first run, with the ids of the retry
+// and its parent. It has no messages, because the conversation has them already.
 func (history *chainHistory) inputOfRetry(id, failed event.RunID) json.RawMessage {
 	if !scan.IsObject(history.input) {
 		return nil

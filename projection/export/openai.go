@@ -44,12 +44,14 @@ func OpenAI(messages []json.RawMessage) []json.RawMessage {
 	return Convert(messages, FormatOpenAI, Options{}).Messages
 }
 
-// writeOpenAI returns the messages. System messages are among them, so the first result is empty. For alternate, see [Options.Alternate].
+// writeOpenAI returns the messages. The first result is for formats with a separate system prompt. Here it is empty, because
+// system messages are among the others. alternate adds and joins messages so that user and assistant take turns.
 func writeOpenAI(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {
 	out = []json.RawMessage{}
 	for _, g := range groups {
 		var entries []entry
 		if g.original != nil {
+			// The assistant's message is the original one. Only the results of its calls must be converted.
 			out, entries = append(out, chatReply(g)), g.results(g.exchanges)
 		} else {
 			entries = g.entries()
@@ -92,7 +94,8 @@ var openAIAudio = map[string]string{"audio/wav": "wav", "audio/x-wav": "wav", "a
 
 func (p part) isChatAudio() bool { return p.data != nil && openAIAudio[p.mime] != "" }
 
-// chatAccepts reports whether Chat Completions gets an attachment as a part of its own.
+// chatAccepts reports whether Chat Completions gets an attachment as a part of its own. That holds for images, some audio, PDFs
+// whose bytes are there, and documents that were uploaded to OpenAI.
 func chatAccepts(p part) bool {
 	return p.isImage() || p.isChatAudio() || p.data != nil && p.isPDF() || p.provider == "openai" && p.kind == "document"
 }

@@ -23,6 +23,7 @@ var chatFields = strings.Fields(`role content name refusal tool_calls
 func chatPieces(value []byte) []json.RawMessage {
 	m := field(firstObject(value, "body", "choices"), "message")
 	if m == nil {
+		// The host has joined the deltas of the stream before it stored them, so the first frame has the whole message.
 		m = field(firstObject(firstObject(value, "frames"), "choices"), "delta")
 	}
 	if len(textBody(field(m, "content"))) == 0 && firstObject(m, "tool_calls") == nil {
@@ -31,6 +32,7 @@ func chatPieces(value []byte) []json.RawMessage {
 	if firstObject(m, "executed_tools") != nil {
 		return nil // a message has no field for built-in tools, but the export has them as calls
 	}
+	// The message has no calls, but can have the field with null or an empty list.
 	if firstObject(m, "tool_calls") == nil {
 		m = withoutFields(m, "tool_calls")
 	}
@@ -45,8 +47,9 @@ func chatVisible(m json.RawMessage) ([]byte, []json.RawMessage) {
 	return textBody(field(m, "content")), objects(m, "tool_calls")
 }
 
-// chatReply returns the assistant message of a restored reply. Its tool calls get the ids, names and arguments of the group's exchanges,
-// which were cleaned so that the provider accepts them.
+// chatReply returns the assistant message of a restored reply. g is that reply, and g.exchanges has each of its tool calls with
+// its result. The message's calls get their ids, names and arguments from there, where they were cleaned so that the provider
+// accepts them.
 func chatReply(g messageGroup) json.RawMessage {
 	if len(g.exchanges) == 0 {
 		return g.original.pieces[0]
@@ -54,6 +57,8 @@ func chatReply(g messageGroup) json.RawMessage {
 	calls := make([]json.RawMessage, len(g.exchanges))
 	for i, e := range g.exchanges {
 		c := withText(withoutFields(g.original.calls[i], "index"), "id", e.id)
+		// A custom tool takes free text instead of JSON arguments. A call that has both fields is a function call, unless its
+		// type is "custom".
 		if custom := field(c, "custom"); scan.IsObject(custom) && (text(c, "type") == "custom" || !scan.IsObject(field(c, "function"))) {
 			calls[i] = withField(c, "custom", e.repairCustom(custom))
 		} else {

@@ -8,15 +8,16 @@ import (
 	"github.com/runlog/runlog/internal/watchdog"
 )
 
-// Votes stops the node if a write of its term or vote is slow. Raft waits for this write in its main loop, and a node
-// that stands for election writes nothing else that would show a hanging disk. If the write fails, Raft itself ends
-// the process or does not vote.
+// Votes wraps the store in which Raft keeps the node's term and vote, and stops the node if a write to it takes longer than
+// timeout. Raft waits for this write in its main loop, and a node that stands for election writes nothing else that would show
+// a hanging disk. If the write fails, Raft itself ends the process or does not vote.
 type Votes struct {
 	raft.StableStore
-	deadline *watchdog.Timer // only Raft's main loop writes: see transport.Heartbeats
+	// One timer is enough, because only Raft's main loop writes. transport.Heartbeats keeps heartbeats from doing so elsewhere.
+	deadline *watchdog.Timer
 }
 
-// NewVotes returns a guard of inner. fail is the same as for [NewLog].
+// NewVotes returns a guard of inner. It calls fail to stop the node.
 func NewVotes(inner raft.StableStore, fail func(error)) *Votes {
 	return &Votes{inner, watchdog.New(timeout, func() {
 		fail(fmt.Errorf("a write of the term or the vote takes longer than %s", timeout))

@@ -25,65 +25,66 @@ func newScheduler(c *Cluster) *scheduler {
 }
 
 // join adds a trial. The caller must call the result.
-func (b *scheduler) join() (leave func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.trials++
+func (s *scheduler) join() (leave func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trials++
 	return func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if b.trials--; len(b.idle) == b.trials {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.trials--; len(s.idle) == s.trials {
 			// All remaining trials are idle. Let them poll again, so that the last one of them skips.
-			b.wake()
+			s.wake()
 		}
 	}
 }
 
 // await returns when the time has moved, or when something may have happened in a trial. It says how long the trial has
 // waited for the others.
-func (b *scheduler) await(t *trial, r idleState) (waited time.Duration, err error) {
-	b.mu.Lock()
-	if b.idle[t] = r; len(b.idle) == b.trials {
+func (s *scheduler) await(t *trial, state idleState) (waited time.Duration, err error) {
+	s.mu.Lock()
+	if s.idle[t] = state; len(s.idle) == s.trials {
 		// This is the last trial to become idle, so it makes the skip.
-		defer b.mu.Unlock()
-		return 0, b.skip()
+		defer s.mu.Unlock()
+		return 0, s.skip()
 	}
-	began, moved, left := time.Now(), b.moved, b.until(r.due)
-	b.mu.Unlock()
+	began, moved, left := time.Now(), s.moved, s.until(state.due)
+	s.mu.Unlock()
 	select {
 	case <-moved:
 	case <-t.changed:
 	case <-time.After(max(left, pollEvery)):
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.idle, t)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.idle, t)
 	return time.Since(began), nil
 }
 
 // skip moves the time to the first one that is due, if all trials are still idle. The caller holds the mutex.
-func (b *scheduler) skip() error {
-	defer b.wake()
+func (s *scheduler) skip() error {
+	defer s.wake()
 	d := longestSkip
-	for t, r := range b.idle {
-		if !t.isStillIdle(r) {
+	for t, state := range s.idle {
+		if !t.isStillIdle(state) {
 			return nil
 		}
-		d = min(d, max(b.until(r.due), 0))
+		d = min(d, max(s.until(state.due), 0))
 	}
+	// Round up to whole milliseconds, the unit of the cluster's clock, so that the skip reaches the time that is due.
 	d = (d + time.Millisecond - 1).Truncate(time.Millisecond)
-	b.skipped += d
-	return b.cluster.skip(d)
+	s.skipped += d
+	return s.cluster.skip(d)
 }
 
 // until returns how long it is until a time on the cluster's clock, which is ahead by all skips.
-func (b *scheduler) until(due event.Time) time.Duration {
-	return time.Until(time.UnixMilli(int64(due))) - b.skipped
+func (s *scheduler) until(due event.Time) time.Duration {
+	return time.Until(time.UnixMilli(int64(due))) - s.skipped
 }
 
 // wake makes all idle trials poll again. The caller holds the mutex.
-func (b *scheduler) wake() {
-	clear(b.idle)
-	close(b.moved)
-	b.moved = make(chan struct{})
+func (s *scheduler) wake() {
+	clear(s.idle)
+	close(s.moved)
+	s.moved = make(chan struct{})
 }

@@ -32,8 +32,8 @@ func NewRetryReader(projections *ProjectionReader) RetryReader {
 	return RetryReader{projections.state, projections}
 }
 
-// PlanRetry returns what the RUN_STARTED of the run id needs, which retries the run failed as note says. If there can be no
-// retry, the error is an *[event.NotRetryable]. Apply checks the thread again.
+// PlanRetry plans a retry of the run failed, and returns what the retry's RUN_STARTED needs. id is the run id of the retry, and
+// note has its options. If there can be no retry, the error is an *[event.NotRetryable]. Apply checks the thread again.
 func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (plan event.RetryPlan, err error) {
 	// causes are the steps in which the run has failed, and calls has the call that each of them may have made.
 	var causes []string
@@ -46,6 +46,8 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 		// First check what has happened in the thread since the failure, and whether a host has begun a cleanup.
 		var cleaned bool
 		if err = rd.state.Lookup(func() (err error) {
+			// The callback says whether a later run has done nothing. If the retry may pass runs, it assumes so for now, and
+			// checkPassing checks the runs in after.Passed below.
 			after, err = state.FindAfterFailure(rd.state, last, rd.state.Roster.Load().Level, func(event.RunID) bool { return note.MayPass })
 			cleaned = state.CleanedUp(rd.state, last)
 			return err
@@ -81,6 +83,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 			calls, err = rd.callsOf(log, chain[0], causes)
 		}
 		if err == nil {
+			// Find the failed children of the steps without an outcome (Doubts.Open), and of the steps that run again or go on.
 			children, err = rd.failedCalls(log, chain[0], slices.Concat(plan.Doubts.Open, plan.Continued))
 		}
 		return err
@@ -99,7 +102,8 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	return plan, err
 }
 
-// planFromStep plans a retry from a step. It returns a refusal that force can override only if no other refusal applies.
+// planFromStep plans a retry that goes back to the step note.From. The "cut" is the first begin of that step: the steps after
+// it run again. planFromStep returns a refusal that force can override only if no other refusal applies.
 func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id event.RunID, note event.RetryNote, cleaned bool) (event.RetryPlan, error) {
 	plan, cut, err := earlier.PlanCut(log, chain, id, note)
 	if err != nil {
@@ -118,15 +122,15 @@ func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id ev
 			return plan, &event.NotRetryable{Reason: event.RetryCannotUndo, Step: cut.Steps[i]}
 		}
 	}
-	again := event.FirstSteps(cut.Steps)
+	rerunSteps := event.FirstSteps(cut.Steps) // a refusal names the first few of them
 	switch {
 	case note.Forced:
 	// A cleanup may have undone what the kept steps have done.
 	case cleaned:
-		return plan, &event.NotRetryable{Reason: event.RetryCleanedUp, Again: again}
+		return plan, &event.NotRetryable{Reason: event.RetryCleanedUp, Again: rerunSteps}
 	// One of the steps after the cut may run again only with force.
 	case cut.LaterStep != "":
-		return plan, &event.NotRetryable{Reason: event.RetryLaterStep, Step: cut.LaterStep, Again: again}
+		return plan, &event.NotRetryable{Reason: event.RetryLaterStep, Step: cut.LaterStep, Again: rerunSteps}
 	}
 	return plan, nil
 }
@@ -142,9 +146,11 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 		return nil, err
 	}
 	for _, name := range steps {
-		// The key of a step contains the id of the run that began the step. That is usually first. But a run that resumes an
-		// interrupt can continue the step of an earlier run, with that run's key. The key of first is tried before that one,
-		// because the name of a step can also be the same only because the model has reused the id of a tool call.
+		// A step's key contains the id of the run that began the step, which is usually the run first. But if that run has
+		// resumed an interrupt, it can have continued a step of an earlier run, under the earlier run's key (earlier.Key).
+		//
+		// The run's own key is tried before the earlier one. A model can reuse the id of a tool call, and a new step then has the
+		// same name as an earlier one, without continuing it.
 		call := event.CallOf(event.StepKey(first.ID, name))
 		if made, err := rd.wasMade(call, log.reads[first].Run.Thread); err != nil {
 			return nil, err

@@ -33,9 +33,9 @@ func NewDeadlines(s *state.State, ended *upkeep.EndedIndex) Deadlines {
 // in unreadable and does not affect the others.
 func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error) {
 	timeouts, unreadable := d.overdueTimeouts(limit)
-	purges, more := d.search.overdueRuns(limit)
-	ids, others := d.forget.overdueIDs(limit)
-	return slices.Concat(timeouts, d.overdueStreams(limit), purges, ids), slices.Concat(unreadable, more, others)
+	purges, purgeErrs := d.search.overdueRuns(limit)
+	forgets, forgetErrs := d.forget.overdueIDs(limit)
+	return slices.Concat(timeouts, d.overdueStreams(limit), purges, forgets), slices.Concat(unreadable, purgeErrs, forgetErrs)
 }
 
 // HasOverdueTimeout reports whether a run must be stopped now, or its interrupts must be closed.

@@ -22,7 +22,8 @@ func setArchive(tx *transaction, c *event.SetArchive) event.Result {
 	if c.KeepLocalMs != nil {
 		a.KeepLocalMs = *c.KeepLocalMs
 	}
-	// TakeOver lets the leader use a bucket folder with another cluster's token. It stays set until the next claim.
+	// A leader claims the bucket folder by writing a token to it, and stops if it finds the token of another cluster. TakeOver
+	// lets it use the folder anyway. It stays set until the next claimArchive.
 	a.TakeOver = a.TakeOver || c.TakeOver
 	a.Used = a.Used || a.Enabled
 	a.SetAt = tx.index
@@ -38,7 +39,7 @@ func claimArchive(tx *transaction, c *event.ClaimArchive) event.Result {
 // archiveRuns adds a pack, and lets its runs point to it. Only the current leader's packs are accepted, because a leader
 // deletes the unknown objects of earlier terms.
 func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
-	mt := &tx.changes.Meta
+	meta := &tx.changes.Meta
 	existing, err := findPack(tx, c.Pack)
 	switch {
 	case err != nil:
@@ -46,7 +47,7 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 	case existing != nil && existing.SHA256 == c.SHA256:
 		return event.Result{}, nil // a retry of the command
 	// The id belongs to another pack, the archive was never enabled, or the pack is from another cluster or leader term.
-	case existing != nil, !tx.state.Archive.Used, c.Pack.Cluster != mt.ClusterID, c.Pack.Term != mt.LeaderTerm:
+	case existing != nil, !tx.state.Archive.Used, c.Pack.Cluster != meta.ClusterID, c.Pack.Term != meta.LeaderTerm:
 		return refuse(event.ErrStaleVerdict), nil
 	}
 	before, err := readPackedRuns(tx, c.Runs)
@@ -63,6 +64,7 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 		if moved {
 			movedRuns = append(movedRuns, stored.StreamID(c.Runs[i].SID))
 		} else {
+			// The pack has a copy of the run to which nothing points, so it is stale from the start.
 			pack.StaleSince = tx.now
 			recordErasure(tx) // the pack can have content of a run that was deleted meanwhile
 		}
@@ -83,12 +85,12 @@ func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
 
 // packedRuns is what the state had about the runs of a new pack before the command.
 type packedRuns struct {
-	pointers map[stored.StreamID][]byte      // as Badger has them
-	heads    map[stored.StreamID]*stored.Run // of the runs without a pointer, at least; nil: deleted
+	pointers map[stored.StreamID][]byte      // encoded, as Badger has them. A newer pointer can be in memory
+	heads    map[stored.StreamID]*stored.Run // complete only for the runs without a pointer. nil: deleted
 }
 
-// readPackedRuns reads the pointers and heads of all runs together, because appends wait for it. It puts nothing into the
-// cache, where it would replace runs that are in use.
+// readPackedRuns reads the pointers and heads of all runs in bulk, because Apply handles no append in the meantime. It puts
+// nothing into the cache, where it would replace runs that are in use.
 func readPackedRuns(tx *transaction, runs []event.PackedRun) (p packedRuns, err error) {
 	sids := make([]stored.StreamID, len(runs))
 	for i := range runs {
@@ -152,7 +154,8 @@ func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before
 	return true, nil
 }
 
-// forgetPacks removes retired packs, and the deletions whose content has left the archive.
+// forgetPacks removes the retired packs that the leader has deleted from the bucket. The state also lists the deletions of runs
+// whose content the archive may still have ("erasures"). forgetPacks removes those up to the log index c.ErasedThrough.
 func forgetPacks(tx *transaction, c *event.ForgetPacks) (event.Result, error) {
 	a := writableArchive(tx)
 	for _, id := range c.Packs {

@@ -51,12 +51,12 @@ func storeAgents(tx *transaction, a *event.Agents) {
 	tx.state.Agents.Store(a)
 	encoded := stored.EncodeAgents(a)
 	tx.changes.SetAgents(a, len(encoded))
-	tx.effects.Write(encoded)
+	tx.effects.Write(encoded) // adds the change to the state hash
 	notifyLessorOfAgents(tx)
 }
 
 func notifyLessorOfAgents(tx *transaction) {
-	if tx.lessor {
+	if tx.lessor { // this node has a lessor to notify
 		tx.leaseViews = append(tx.leaseViews, state.AgentsView(tx.state))
 	}
 }
@@ -94,8 +94,8 @@ func keepsWaiting(tx *transaction, r *stored.Run) bool {
 	return s.Paused || r.Offered() && (s.KeepWaiting || r.Dispatch.OrZero().KeepWaiting)
 }
 
-// inheritJob gives a new child run the [event.Job] options of its caller. If the child has another agent, the keepWaiting setting of
-// the caller's agent would not apply to it, so that setting is copied into the child's job.
+// inheritJob gives a new child run the queue options of its caller ([event.Job]), such as the priority. If the child has another
+// agent, the keepWaiting setting of the caller's agent would not apply to it, so that setting is copied into the child's options.
 func inheritJob(tx *transaction, child, caller *stored.Run) {
 	from := caller.Dispatch.OrZero().Job
 	if child.Agent() != caller.Agent() && tx.state.Agents.Load().Of(caller.Agent()).KeepWaiting {

@@ -31,7 +31,7 @@ func giveBack(tx *transaction, c *event.GiveBack) (event.Result, error) {
 	}
 	r.UpdatedAt = tx.now
 	err = releaseRun(tx, r, nil)
-	leaseChanged(tx, r, false)
+	leaseChanged(tx, r, false) // false: the lease was not renewed
 	return event.Result{Run: r.View()}, err
 }
 
@@ -43,6 +43,7 @@ func failGivenBack(tx *transaction, c *event.FailGivenBack) (event.Result, error
 	}
 	// The leader has found no host that is left to try. That counts only if the run waits for nothing but a host, some host
 	// has given it back (By), and its closing events fit into the size that the verdict allows.
+	// A run is deferred while it waits for its turn in the thread, or for something that its agent awaits.
 	ready := r.Waits() && !r.Dispatch.Deferred() && !r.CancelRequested && !paused(tx, r)
 	if !ready || r.Dispatch.OrZero().GivenBack.By == "" || r.ClosingBytes(event.StatusFailed, tx.level) > c.MaxBytes {
 		return refuse(event.ErrStaleVerdict), nil
@@ -53,5 +54,5 @@ func failGivenBack(tx *transaction, c *event.FailGivenBack) (event.Result, error
 // endDiverged fails a run with the message of the last host that gave it back. r must be the active overlay's copy.
 func endDiverged(tx *transaction, r *stored.Run) (event.Result, error) {
 	r.ChangeDispatch(func(d *event.Dispatch) { d.GivenBack.Failed = true })
-	return endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+	return endByCluster(tx, r, event.StatusFailed, math.MaxUint64) // no limit for the size of the closing events
 }

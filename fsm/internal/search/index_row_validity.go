@@ -18,14 +18,15 @@ import (
 //
 // Apply never reads the index. It only counts a change in the slot of each run that is created, ends, is patched or is deleted.
 
-// rowValidityOf compares the catalog of a slot with the state. It reads the heads of the runs only after a change.
+// rowValidityOf compares the catalog of a slot with the state. It reads the heads of the runs only after a change. pace throttles
+// that scan.
 func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index.Catalog, pace *pace) (*rowValidity, error) {
 	changes := slot.Changes()
-	if p := slot.Notes.rowValidity.Load(); p != nil && p.changes == changes {
-		return p, nil
+	if validity := slot.Notes.rowValidity.Load(); validity != nil && validity.changes == changes {
+		return validity, nil
 	}
 	// All rows begin as dead. Each run that the state has makes its row live.
-	p := &rowValidity{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
+	validity := &rowValidity{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
 	for r, err := range runsBetween(ctx, s, slot.After, slot.Last) {
 		if err == nil {
 			err = pace.step(ctx)
@@ -33,25 +34,27 @@ func rowValidityOf(ctx context.Context, s *state.State, slot *indexSlot, cat *in
 		if err != nil {
 			return nil, err
 		}
+		// A run without a valid row is unindexed. Those that have ended are counted, too.
 		if row, ok := findRow(cat, r.Run); ok {
-			addRow(p, cat, row, r.Run)
-		} else if p.unindexed = append(p.unindexed, r.SID); r.Ended() {
-			p.unindexedEnded++
+			addRow(validity, cat, row, r.Run)
+		} else if validity.unindexed = append(validity.unindexed, r.SID); r.Ended() {
+			validity.unindexedEnded++
 		}
 	}
-	slot.Notes.rowValidity.Store(p)
-	slot.Notes.rows.Store(int64(cat.Len() - p.dead))
-	return p, nil
+	slot.Notes.rowValidity.Store(validity)
+	slot.Notes.rows.Store(int64(cat.Len() - validity.dead))
+	return validity, nil
 }
 
-func addRow(p *rowValidity, cat *index.Catalog, row int, r *stored.Run) {
-	p.live.Add(row)
-	p.dead--
+// addRow marks the row of r as live. It also records whether r was imported, and whether the catalog has its words (Listed).
+func addRow(validity *rowValidity, cat *index.Catalog, row int, r *stored.Run) {
+	validity.live.Add(row)
+	validity.dead--
 	if _, imported := event.ImportOf(r.Metadata); imported {
-		p.imported.Add(row)
+		validity.imported.Add(row)
 	}
 	if cat.Row(row).Listing == index.Listed {
-		p.listed++
+		validity.listed++
 	}
 }
 

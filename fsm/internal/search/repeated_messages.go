@@ -79,6 +79,7 @@ func (s *search) earlierMatches(ctx context.Context, r *foundRun) (*runMatches, 
 	if known := s.earlier[r.sid]; known != nil {
 		return known, nil
 	}
+	// true: also read a run that has only withdrawn messages, because a later history can repeat those.
 	if may, err := s.mayMatch(ctx, r, true); !may {
 		return noMatches, err
 	}
@@ -126,8 +127,9 @@ func (f *runMatches) originals() originals {
 
 // has reports whether a later run's message repeats one of the originals.
 //
-// In history, the id or the text is enough, because clients give messages new ids, and encode arguments again. The
-// new user message of a run needs both, because users send the same text again, and clients use ids again.
+// In history, the id or the text is enough, because clients give messages new ids, and encode arguments again. A client can also
+// send back a message that the earlier run has withdrawn, which is a repetition, too. The new user message of a run needs the id
+// and the text, because users send the same text again, and clients use ids again.
 func (o originals) has(later *messageMatch) bool {
 	if later.source != projection.SourceHistory {
 		return o.keys[originalKey{later.id, later.role, later.text}]

@@ -50,7 +50,8 @@ func (s *State) Lookup(f func() error) error {
 		err = miss.load(miss.view.Txn)
 		s.Mu.RLock()
 		// If a flush has replaced the view meanwhile, the loaded data is dropped, and the loop tries again. The cache can have newer
-		// data by now. An error does not count either, because the flush can have overwritten the index that the load has used.
+		// data by now. An error does not count either: a load checks a "not found" against the [stored.NameIndex], and the flush
+		// can have overwritten that index.
 		current := s.Latest == miss.view
 		if current && err == nil {
 			miss.addToCache()
@@ -73,8 +74,10 @@ func (s *State) Locked(f func() error) error {
 }
 
 // RenewView opens a new view of the store after maintenance has changed it. While an old view is open, Badger keeps the data
-// that was removed since. RenewView can wait for the disk. It must not run during a flush, because the new view must
-// have the same names as [layers.names].
+// that was removed since. RenewView can wait for the disk.
+//
+// It must not run during a flush. [layers.names] is an index of the run ids and threads in the latest view, and the new view
+// must have the same ones.
 func (s *State) RenewView() {
 	var st *stored.Store
 	// Hold keeps the store open. If the machine is closed, there is nothing to renew.

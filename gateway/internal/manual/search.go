@@ -55,7 +55,8 @@ func find(q query, entries []*entry) (hits []hit) {
 // match scores a section by its heading, by its best passage, and by how much of its text is about the query.
 func (e *entry) match(q query) (h hit, ok bool) {
 	var density float64 // below 1
-	// Each word adds up to its weight. Repetitions add less and less, and a longer section needs more of them.
+	// Each word adds up to its weight, and repetitions add less and less. For half of the weight, a section needs the word once,
+	// and once more for each 1,000 bytes of its text.
 	for _, t := range q.terms {
 		count := float64(strings.Count(e.text, t.stem))
 		density += t.weight * count / (count + 1 + float64(len(e.text))/1000)
@@ -70,7 +71,7 @@ func (e *entry) match(q query) (h hit, ok bool) {
 		}
 	}
 	heading := q.fit(e.heading)
-	// The heading counts twice, unless a passage fits better. The part of the manual scales the sum.
+	// The score has the heading, the better of heading and best passage, and twice the density. The part of the manual scales it.
 	h.entry, h.score = e, (heading+max(heading, best)+2*density)*weights[e.page.part()]
 	return h, true
 }

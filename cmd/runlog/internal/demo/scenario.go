@@ -24,18 +24,18 @@ import (
 // what the reader gets. Only one goroutine may use it.
 type scenario struct {
 	out    io.Writer
-	gutter *gutter
+	gutter *gutter // puts a bar before the lines that the reader sees
 	screen *cli.Screen
 	nodes  []supervise.Node
-	reader supervise.Node
+	reader supervise.Node // the node from which the run is read
 
 	hosts    []*demoHost
 	messages chan hostMessage
-	tail     <-chan arrival
-	read     []event.Record
-	ended    bool
-	died     time.Time     // when the run's first host was killed or paused
-	took     time.Duration // from then until the end of the run
+	tail     <-chan arrival // the events of the followed run, as they arrive
+	read     []event.Record // those that have arrived
+	ended    bool           // the tail has ended
+	died     time.Time      // when the run's first host was killed or paused
+	took     time.Duration  // from then until the end of the run
 
 	tails sync.WaitGroup
 }
@@ -51,10 +51,10 @@ type hostMessage struct {
 type demoRun struct {
 	id        event.RunID
 	thread    event.ThreadID
-	window    time.Duration
-	next      bool
-	takeOver  bool
-	stoppedIn string // the step in which the host is killed or paused; empty: it finishes the run
+	window    time.Duration // how long the run waits for another host when it has no lease
+	next      bool          // the host replies to the second user message of the script
+	takeOver  bool          // the host continues the run of another host
+	stoppedIn string        // the step in which the host is killed or paused; empty: it finishes the run
 }
 
 func (r demoRun) takenOver() demoRun {
@@ -82,11 +82,12 @@ func (d *scenario) close() {
 type demoHost struct {
 	name string
 	cmd  *exec.Cmd
-	did  map[string]hostReport
+	did  map[string]hostReport // the last report of each kind, such as didAcquire
 	gone bool
 	over chan struct{} // closed when the process has ended and its output has been read
 }
 
+// has returns a condition for [scenario.until]: that the host has sent a report of this kind.
 func (h *demoHost) has(did string) func() bool {
 	return func() bool { _, ok := h.did[did]; return ok }
 }
@@ -104,6 +105,7 @@ func (d *scenario) host(ctx context.Context, name string, r demoRun) (*demoHost,
 	if err != nil {
 		return nil, err
 	}
+	// A host that will be killed or paused gets a short lease, because the demo must wait until it expires.
 	lease := finishingLease
 	if r.stoppedIn != "" {
 		lease = demoLease
@@ -183,7 +185,8 @@ func (d *scenario) untilEnd(ctx context.Context) error {
 	return d.until(ctx, "the run's end", func() bool { return d.ended })
 }
 
-// until prints events until done returns true.
+// until prints events until done returns true. It gives up after electionTime, which is long enough for a change of the leader.
+// what names the awaited thing in that error.
 func (d *scenario) until(ctx context.Context, what string, done func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
@@ -231,6 +234,7 @@ func (d *scenario) handleMessage(n hostMessage) error {
 	h.did[n.Did] = n.hostReport
 	switch n.Did {
 	case didAcquire:
+		// It is a takeover only if a host of the followed run has died, and that run is still open.
 		if d.died.IsZero() || d.ended {
 			d.say(h.name, fmt.Sprintf("process %d, holds the run at epoch %d", h.cmd.Process.Pid, n.Epoch))
 			break

@@ -31,12 +31,12 @@ func (e *Examination) membership(ctx context.Context, c *server.Config, running 
 	if id, err := datadir.Read(c.Dir); err == nil {
 		self.DirID = id.DirID
 	}
-	// With --join, the cluster learns this node's current address. Otherwise the stored address must be right.
+	// With --join, the cluster learns this node's current address. Otherwise the stored address must be right, which Self checks.
 	if len(c.Join) == 0 {
 		Self(ctx, r, self, storedCluster.Members, c.AdvertiseRaft, running, handshake)
 	}
 	switch stored, listed := len(storedCluster.Members), len(c.Bootstrap); {
-	// The first start. The other nodes of --bootstrap need not run yet.
+	// The first start. The other nodes of --bootstrap need not run yet, so it is only a warning if Peers cannot reach one.
 	case stored == 0:
 		Peers(ctx, r, self, server.RaftMembers(c.Bootstrap), Warning, handshake)
 	// The node began alone, and the operator has added members to --bootstrap, which counts only at the first start.
@@ -48,6 +48,7 @@ func (e *Examination) membership(ctx context.Context, c *server.Config, running 
 		r.add(Warning, "--bootstrap", "replace it with --join and the URLs of the other members",
 			"the list names only %s. With an empty disk, the node would create a second cluster", c.ID)
 	}
+	// A stored member that does not respond is a problem.
 	Peers(ctx, r, self, storedCluster.Members, Problem, handshake)
 }
 
@@ -59,6 +60,7 @@ func (n examinedNode) compare(r *Report, c *client.Cluster) {
 	case c.ClusterID == "": // the responding node has no cluster yet, so there is nothing to compare
 	case n.clusterID != "" && n.clusterID != c.ClusterID:
 		level := Warning // the addresses in its flags can be out of date, and lead to another cluster
+		// A node that has always been alone has never had other members, so old addresses do not explain the difference.
 		if n.single {
 			level = Problem
 		}

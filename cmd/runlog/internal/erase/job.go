@@ -46,7 +46,7 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	}
 	// A fork of a run keeps that run's events after the deletion. Deleted runs have no thread any more, so the job cannot tell
 	// afterwards which forks keep the runs that it has deleted. So it lists such forks before it deletes anything, and later reports
-	// the new ones. This request only reads the state of the erasure.
+	// the new ones. This request only reads the state of the erasure, and does not start one (false).
 	before, _ := j.requestErasure(ctx, 0, false) // the next request reports an error
 	if report.Schedules = len(schedules); len(schedules) > 0 {
 		if err := j.deleteSchedules(ctx, schedules); err != nil {
@@ -60,13 +60,14 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	if err := j.deleteAll(ctx, threads, report); err != nil {
 		return nil, err
 	}
-	var reasons map[event.StreamName]error
+	var whyStreamsStay map[event.StreamName]error
 	if j.Prefix != "" {
-		if reasons, err = j.deleteStreams(ctx, report); err != nil {
+		if whyStreamsStay, err = j.deleteStreams(ctx, report); err != nil {
 			return nil, err
 		}
 	}
 	deletedAt := time.Now()
+	// Ask where the deleted content still is. With Wait, follow also erases it there, and waits for that.
 	erasure, err := j.follow(ctx)
 	switch problem, _ := errors.AsType[*client.Problem](err); {
 	case ctx.Err() != nil:
@@ -86,7 +87,7 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 		report.warn("This key may not observe the cluster, so nodes, archive and forks were not checked.")
 	}
 	if j.Prefix != "" {
-		j.reportStreams(ctx, reasons, report)
+		j.reportStreams(ctx, whyStreamsStay, report)
 	}
 	report.setDate(deletedAt)
 	return report, nil
