@@ -16,7 +16,8 @@ import (
 // holder knows already, so that the node waits for a new one. renewer.cancelled has these runs.
 
 const (
-	// cancelsAfter is how long a holder has runs before it asks for their cancels. So a short run costs no request.
+	// cancelsAfter is the pause before a poll, unless the previous one has brought a new cancel. Because the first poll waits
+	// for it too, a very short run costs no request.
 	cancelsAfter = 50 * time.Millisecond
 	// cancelsWait is how long a node may hold one request. A node that hangs delays the cancels by this time.
 	cancelsWait = 10 * time.Second
@@ -37,6 +38,7 @@ func (r *renewer) watchCancels() {
 			return
 		}
 		runs, err := r.registry.leases.cancels(r.ctx, r.holder, r.knownCancels())
+		// An outage is retried soon. Any other error counts as a rejection, which pauses the polls of all holders of this client.
 		if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrOutcomeUnknown) {
 			r.registry.leases.log.DebugContext(r.ctx, "the request for cancels was rejected", "holder", r.holder, "error", err)
 			r.registry.cancelsRejected.Store(new(time.Now()))
@@ -53,6 +55,7 @@ func (r *renewer) watchCancels() {
 func (r *renewer) cancel(runs []Held) (hasNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// The time says when a run was last of interest. knownCancels forgets the run by it.
 	for _, run := range runs {
 		hasNew = hasNew || r.cancelled[run.RunID].IsZero()
 		r.cancelled[run.RunID] = time.Now()

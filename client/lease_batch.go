@@ -31,7 +31,7 @@ type Renewed struct {
 // 0 each lease keeps its own duration. If one run no longer belongs to the host, the others are still renewed.
 func (c *leases) RenewAll(ctx context.Context, holder event.HolderID, leaseMs int64, held []Held) ([]Renewed, error) {
 	if held == nil {
-		held = []Held{}
+		held = []Held{} // so that the JSON has [] and not null
 	}
 	got, err := c.renewAll(ctx, holder, leaseMs, held, 0)
 	if err != nil {

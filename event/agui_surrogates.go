@@ -7,8 +7,9 @@ import "strconv"
 // different strings could look the same. Deltas can contain halves, because the next delta can complete them. Names
 // cannot.
 func HalfSurrogate(raw string) bool {
-	high := false
+	afterHigh := false
 	for i := 0; i < len(raw); {
+		// Read one escape or one byte. unit is the UTF-16 code unit of a \uXXXX escape, and 0 for anything else.
 		unit, size := uint64(0), 1
 		if raw[i] == '\\' && i+1 < len(raw) {
 			size = 2
@@ -18,11 +19,12 @@ func HalfSurrogate(raw string) bool {
 			}
 		}
 		i += size
-		low := unit >= 0xdc00 && unit <= 0xdfff
-		if low != high {
+		isLow := unit >= 0xdc00 && unit <= 0xdfff
+		// A high half must be followed by a low half, and a low half must follow a high one.
+		if isLow != afterHigh {
 			return true
 		}
-		high = unit >= 0xd800 && unit <= 0xdbff
+		afterHigh = unit >= 0xd800 && unit <= 0xdbff
 	}
-	return high
+	return afterHigh
 }

@@ -12,8 +12,8 @@ import (
 // How Raft applies committed entries to the machine. The rules decide what an entry changes. This file locks the state
 // for them, and afterwards wakes the readers and the flusher.
 //
-// Apply writes only to memory, into the active overlay. A cut freezes that overlay and begins a new one. The flusher, a
-// goroutine of its own, then writes the frozen overlay to Badger.
+// Apply writes only to memory, into the active overlay: the changes that lie on top of the state in Badger. A cut freezes that
+// overlay and begins a new one. The flusher, a goroutine of its own, then writes the frozen overlay to Badger.
 
 var _ raft.BatchingFSM = (*Machine)(nil)
 
@@ -48,6 +48,8 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.waitForRoom()
 	var out rules.Outcome
 	before := m.state.Active.Bytes
+	// Within Change, a lookup that misses the cache reads Badger directly. The rules report changes of leases only if a lessor
+	// listens (onLease is set).
 	m.state.Change(func() {
 		out = rules.Apply(m.state, entry, m.onLease != nil)
 	})
@@ -67,6 +69,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.state.Mu.Unlock()
 
 	m.watches.Wake(out.Wake)
+	// afterLease gets the same changes as onLease, but outside the lock, when readers can see them. So it may block.
 	if len(out.Leases) > 0 && m.afterLease != nil {
 		m.afterLease(l.Term, out.Leases)
 	}

@@ -71,6 +71,7 @@ func (n *unavailableNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			streams.BrowserHeaders(w.Header())
 		}
 		p := n.refusal()
+		// The empty permission accepts any valid credential. A caller without one gets that error instead of the node's problem.
 		if err := n.access.Check(r, ""); err != nil {
 			p = response.ProblemOf(err)
 		}

@@ -18,8 +18,8 @@ const stopAttempts = 10
 
 // cancel ends the session's turn, on whichever host it runs. An open interrupt gets the decision "cancelled".
 func (h *Host) cancel(ctx context.Context, s *session) error {
-	// A prompt holds the gate until its run exists. So a cancel that comes directly after a prompt finds that run, and a prompt
-	// that comes after the cancel is not stopped.
+	// A prompt holds the session's mutex (gate) until its run exists. So a cancel that comes directly after a prompt finds that
+	// run, and a prompt that comes after the cancel is not stopped.
 	s.gate.Lock()
 	defer s.gate.Unlock()
 	if localTurn := s.currentTurn(); localTurn != nil {
@@ -33,6 +33,7 @@ func (h *Host) cancel(ctx context.Context, s *session) error {
 		if run := state.ActiveRun; run != nil {
 			h.activeRuns.stop(run.RunID)
 			_, err = h.cfg.Client.Cancel(ctx, run.RunID, "session/cancel", cancelTimeout)
+			// If the run has no host, or has just ended, the loop reads the thread again to see whether the turn is over.
 			if err == nil && run.Lease != nil {
 				return nil // the run's host does the rest
 			}

@@ -14,6 +14,10 @@ import (
 
 // This file prepares the agent for a run. It closes what earlier runs have left unfinished, restores the session, and
 // builds the prompt.
+//
+// The agent's work on one prompt is a turn. When the agent asks for a permission, the run ends with an interrupt, and a new run
+// with the user's decision continues the turn. So a turn can span several runs. A run's scribe translates the agent's updates
+// into events, and knows the turn's tool calls. The session's record has what any host needs to open the session again.
 
 // failure is the reason why a run ends without the agent.
 type failure struct {
@@ -39,8 +43,8 @@ const (
 // errNoPrompt is the error of a run that another client created without a request.
 var errNoPrompt = &failure{"no_prompt", errors.New("the last message in the run's input is not from the user, so there is nothing to answer")}
 
-// prepare makes the agent ready for a run. It returns the agent's process and the prompt for it, or nothing if the run
-// has been stopped.
+// prepare makes the agent ready for a run. job is what the host knows about the run already. prepare returns the agent's process
+// and the prompt for it, or nothing if the run has been stopped.
 func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error) {
 	s, ctx := run.session, run.ctx
 	if !job.needsNoCleanup {
@@ -66,6 +70,7 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	if err := p.capabilities.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
+	// The agent may not know the conversation so far. The prompt then includes it as a text.
 	run.bringsHistory = stored.NeedsHistory
 	if run.bringsHistory {
 		prompt, err = withConversation(ctx, h.cfg.Client, run, prompt, job.agentGotInput)
@@ -73,7 +78,8 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	return p, prompt, err
 }
 
-// currentRecord returns the session's record. It needs no request if the run's prompt has just read the record.
+// currentRecord returns the session's record. If the record was read when the run's prompt arrived (job.record is set), the
+// session's copy is fresh enough, and no request is needed.
 func currentRecord(ctx context.Context, all *records, s *session, job task) (record, error) {
 	if cached, ok := s.newestRecord(); ok && job.record != nil {
 		return cached, nil
@@ -85,6 +91,7 @@ func currentRecord(ctx context.Context, all *records, s *session, job task) (rec
 // learns which calls were cut off.
 func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	var decision json.RawMessage
+	// The run's input resumes an interrupt.
 	if run.input.Answers() {
 		var err error
 		if decision, err = decisionIn(run); err != nil {
@@ -101,6 +108,7 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 			return nil, errNoPrompt
 		}
 	}
+	// CutOff is a sentence that names the interrupted tool calls, or "".
 	if cut := run.scribe.CutOff(); cut != "" {
 		prompt = translation.Blocks(prompt, translation.TextBlock("Your earlier work was interrupted. "+cut+"Look at what is there before you repeat one of them."))
 	}
@@ -154,12 +162,15 @@ func closeUnfinishedWork(ctx context.Context, c *client.Client, run *heldRun) er
 			run.writer.add(translation.EndMessage(run.id(), id))
 		}
 	}
-	run.session.flushTo(run) // an agent that has ended during an interrupt may have sent more
+	// An agent that has ended during an interrupt may have sent more updates, while no run was open. This run gets them.
+	run.session.flushTo(run)
+	// Restart returns the results "interrupted" of the unfinished calls.
 	run.write((*translation.Scribe).Restart)
 	return nil
 }
 
-// resumesStoppedTurn reports whether a cancel has reached an earlier run just before it ended with the interrupt that run resumes.
+// resumesStoppedTurn reports whether run would continue a turn that was cancelled. That happens in a race: a cancel reaches an
+// earlier run, which ends with an interrupt before it notices, and run resumes that interrupt.
 func resumesStoppedTurn(run *heldRun, turnRuns runList) bool {
 	interrupt, _ := run.scribe.Asked()
 	return run.input.Answers() && slices.ContainsFunc(turnRuns, func(earlier event.Run) bool {

@@ -8,29 +8,32 @@ import (
 )
 
 // leaseItem is the lease of one run or lock, with its deadlines. All times are on the Lessor's clock. "Window" means the
-// takeover window: how long the run can be without a live lease before the cluster ends it.
+// takeover window: how long the run can be without a live lease before the cluster ends it. A lock is a named lease without a
+// run. When a deadline has passed, the Lessor proposes a verdict, such as the command to expire the lease.
 type leaseItem struct {
 	name
 	epoch    event.Epoch
 	tail     event.Offset
 	leaseMs  int64 // as in the log
 	state    event.LeaseState
-	windowMs *int64
-	cancel   bool
-	withinMs int64
-	offer    *offer       // nil: no claim can get it
-	parked   *windowPause // the pause for whose end its takeover window waits, or nil
+	windowMs *int64       // nil: the run waits for a host for ever
+	cancel   bool         // somebody has requested the cancel of the run
+	withinMs int64        // how long the holder then has to end the run
+	offer    *offer       // the run as it is offered to the claims of hosts. nil: no claim can get it
+	parked   *windowPause // if set, the window does not count until this pause ends, for example while a limit is full
 
+	// These fields serve the search for runs that crash their hosts (crash_loop.go). A suspect keeps other suspects off its host
+	// for a time, its probe. It has passed the probe if the host is still alive then.
 	since      time.Duration // when the epoch began
-	probed     bool          // as a suspect, it has passed its probe in this epoch: see [holders]
+	probed     bool          // it has passed its probe in this epoch
 	tenantHost bool          // the host of this epoch serves only the run's tenant: see [hostID]
-	deferred   bool          // since the last renewal: see [holders.deferExpiry]
+	deferred   bool          // [holders.deferExpiry] has already handled it since the last renewal
 
 	leaseEnd  time.Duration // valid while the lease is held
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
 	cancelEnd time.Duration // valid while cancel is set
 
-	// pending: Due has returned a verdict, and its result is not known yet. changed: the item has changed since then.
+	// pending: [Lessor.Due] has returned a verdict, and its result is not known yet. changed: the item has changed since then.
 	pending, changed bool
 	notBefore        time.Duration // earliest time of the next verdict
 	key              time.Duration // sort key in the heap; never later than the next deadline
@@ -39,16 +42,17 @@ type leaseItem struct {
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// newItem returns an item whose lease and windows start at now. Each lasts at least the time in least.
-func newItem(v *event.LeaseView, now, least time.Duration) *leaseItem {
+// newItem returns an item whose lease, window and time for a cancel start at now. Each lasts at least minTime. A new leader sets
+// minTime, because the holders must first find that leader before they can renew.
+func newItem(v *event.LeaseView, now, minTime time.Duration) *leaseItem {
 	it := &leaseItem{name: name{v.Run, v.Lock}, since: now, index: -1}
 	it.set(v)
-	it.leaseEnd = now + max(ms(it.leaseMs), least)
+	it.leaseEnd = now + max(ms(it.leaseMs), minTime)
 	if it.windowMs != nil {
-		it.windowEnd = now + max(ms(*it.windowMs), least)
+		it.windowEnd = now + max(ms(*it.windowMs), minTime)
 	}
 	if it.cancel {
-		it.cancelEnd = now + max(ms(it.withinMs), least)
+		it.cancelEnd = now + max(ms(it.withinMs), minTime)
 	}
 	return it
 }
@@ -62,6 +66,7 @@ func (it *leaseItem) set(v *event.LeaseView) {
 func (it *leaseItem) change(v *event.LeaseView, now time.Duration) {
 	was := *it
 	it.set(v)
+	// If a verdict is pending, it is now based on an old view. And the next verdict need not wait any longer.
 	it.changed, it.notBefore = it.pending, 0
 	if it.epoch != was.epoch {
 		it.since, it.probed = now, false
@@ -127,6 +132,7 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 	switch {
 	case it.pending, it.parked != nil:
 		return 0, 0, false
+	// The run waits for a time, a message or a call. If the wait has an end (Until, in the log's time), the run starts then.
 	case it.sleeps():
 		return event.KindStartRun, ms(int64(it.offer.dispatch.Await.Until)), it.offer.dispatch.Await.Until != 0
 	case it.lock:

@@ -31,8 +31,8 @@ type chunkStream struct {
 	parent   string // tool: parentMessageId
 }
 
-// chunkStreams expands *_CHUNK events like transformChunks of the published client. Where that client would fail, the event is
-// ignored: see [expansion.reject].
+// chunkStreams expands *_CHUNK events like transformChunks of the published AG-UI client. Where that client would fail, the event
+// is ignored: see [expansion.reject].
 type chunkStreams struct {
 	open   []*chunkStream // in the order in which they were opened
 	closed []*chunkStream // by the current event; the slice is reused
@@ -47,7 +47,7 @@ type expansion struct {
 	reject  bool           // the event is a chunk that the client cannot assign to a stream
 }
 
-// apply processes an event, and returns what it means for the streams.
+// apply processes an event, and returns what it means for the streams. f.get returns a field as JSON, and f.key returns its key.
 func (l *chunkStreams) apply(f *eventFields) expansion {
 	l.closed = l.closed[:0]
 	switch f.typ {
@@ -85,6 +85,7 @@ func (l *chunkStreams) chunk(f *eventFields, kind streamKind, idField field) exp
 	if !ok {
 		return expansion{reject: true}
 	}
+	// A chunk has content if it has a delta or a rawEvent. For a chunk that continues a stream, metadata is enough.
 	content := f.has(fDelta) || (f.has(fRawEvent) && !scan.IsNull(f.get(fRawEvent)))
 	// The chunk continues its agent's stream if that has the same kind, and the chunk has the same id or none.
 	if stream := l.ofAgent(owner); stream != nil && stream.kind == kind &&

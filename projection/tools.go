@@ -10,11 +10,12 @@ import (
 // toolsFold computes the history of a run's tool calls. If a call appears only in a message (of a snapshot or of the
 // run's input), the run did not make it, and it is not listed. But a listed call can get its result from such a message.
 //
-// "The client" is the published AG-UI client. A call that comes as *_CHUNK events is a stream, and ends when its stream does.
+// "The client" is the published AG-UI client, which runs in a frontend and can execute tools there. A call that comes as *_CHUNK
+// events is a stream, and ends when its stream does. A host can withdraw a call, which removes it from the history.
 type toolsFold struct {
-	ids    uniqueIDs
-	chunks chunkStreams
-	list   []*toolCall // in the order in which they were started
+	ids    uniqueIDs    // replaces an id that is used again for another call
+	chunks chunkStreams // the open streams of *_CHUNK events
+	list   []*toolCall  // in the order in which they were started
 	byID   map[string]*toolCall
 	// started contains the calls that the current run started, as in the client's own list.
 	started []*toolCall
@@ -42,6 +43,7 @@ type toolCall struct {
 	restarted                  bool   // it was started again and has no new arguments yet
 }
 
+// size estimates the serialised size of the call in bytes. overhead stands for the fixed parts, such as the names of fields.
 func (c *toolCall) size() int {
 	return 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
 		len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
@@ -69,16 +71,16 @@ func (t *toolsFold) Apply(r event.Record) {
 	t.apply(&f, moment{r.Offset, r.Time})
 }
 
-// apply processes an event whose ids are unique.
+// apply processes an event whose ids are unique. f.get returns a field as JSON, and f.key returns its decoded text.
 func (t *toolsFold) apply(f *eventFields, now moment) {
-	s := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
-	for _, stream := range s.closed {
+	expanded := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range expanded.closed {
 		if stream.kind == streamTool {
 			t.end([]byte(stream.key), now)
 		}
 	}
-	if s.stream != nil {
-		t.chunk(f, s, now)
+	if expanded.stream != nil {
+		t.chunk(f, expanded, now)
 		return
 	}
 	switch f.typ {
@@ -89,6 +91,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 		t.appendArguments(f.key(fToolCallID), f.body(fDelta))
 	case event.TypeToolCallEnd:
 		t.end(f.key(fToolCallID), now)
+		// The event's metadata marks the call as withdrawn.
 		if f.withdraws() {
 			t.withdraw(string(f.key(fToolCallID)))
 		}
@@ -109,6 +112,7 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 	}
 }
 
+// chunk applies a *_CHUNK event. s says which stream it belongs to, whether it starts that stream, and whether it has content.
 func (t *toolsFold) chunk(f *eventFields, s expansion, now moment) {
 	if s.stream.kind != streamTool {
 		return
@@ -122,11 +126,11 @@ func (t *toolsFold) chunk(f *eventFields, s expansion, now moment) {
 }
 
 // start adds a call, or opens an existing one again. The next arguments then replace the old ones, as in the
-// transcript.
-func (t *toolsFold) start(id, name, parent, subagent string, now moment, at stamp) {
+// transcript. now is the event's place and time in the log, and timestamp is the time that the event itself states.
+func (t *toolsFold) start(id, name, parent, subagent string, now moment, timestamp stamp) {
 	c := t.byID[keyOf(id)]
 	if c == nil {
-		c = &toolCall{id: id, name: name, parent: parent, subagent: subagent, run: t.run, started: now, startStamp: at}
+		c = &toolCall{id: id, name: name, parent: parent, subagent: subagent, run: t.run, started: now, startStamp: timestamp}
 		t.byID[keyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
@@ -164,7 +168,8 @@ func (t *toolsFold) end(key []byte, now moment) {
 // call has failed or was interrupted, a later run can also replace its result.
 func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
-	// When the cluster ends a run, it marks open calls as interrupted. That does not count if a snapshot has the real result.
+	// Ignore the result of an unknown call. Also ignore the result "interrupted", which the cluster gives each open call when it
+	// ends a run, if a snapshot already has the call's real result.
 	if c == nil || t.ids.closesCompleted(f) {
 		return
 	}

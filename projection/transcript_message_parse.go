@@ -2,7 +2,7 @@ package projection
 
 import "github.com/runlog/runlog/event/scan"
 
-// parseMessages reads a messages array as the published client does: fields that the protocol does not describe are
+// parseMessages reads a messages array as the published AG-UI client does: fields that the protocol does not describe are
 // dropped. There are two differences. A message with an unknown role is kept with its role, while the client ignores
 // it. And if a field has the wrong form, the message is kept with the fields that can be read, while the client
 // fails. If raw is not an array, parseMessages returns false.
@@ -17,6 +17,7 @@ func parseMessages(raw []byte) ([]*message, bool) {
 	return msgs, !it.Broken
 }
 
+// parseMessage reads one message. Its string fields stay JSON strings, with their quotes.
 func parseMessage(raw []byte) *message {
 	// For a role that AG-UI does not define, the field activityType stores the role's name.
 	m := &message{role: roleOther, activityType: `"unknown"`}
@@ -31,6 +32,7 @@ func parseMessage(raw []byte) *message {
 	for name, v, ok := it.Next(); ok; name, v, ok = it.Next() {
 		m.set(string(scan.Text(name)), v)
 	}
+	// The content of an activity is always a JSON object (doc), so a missing one becomes empty.
 	if m.role == roleActivity && m.doc == nil {
 		m.kind, m.doc = contentDoc, newDocument([]byte("{}"))
 	}
@@ -101,6 +103,7 @@ func (m *message) setContent(v []byte) {
 		}
 		m.kind, m.doc = contentDoc, newDocument(v)
 	case scan.IsString(v):
+		// The text is stored without its quotes, and its escapes stay.
 		m.kind, m.text = contentText, append([]byte(nil), v[1:len(v)-1]...)
 	case scan.IsArray(v):
 		m.kind, m.text = contentJSON, normalizedParts(v)

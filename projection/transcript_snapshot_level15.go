@@ -1,35 +1,39 @@
 package projection
 
-// Up to level 15, a transcript merged a MESSAGES_SNAPSHOT in the order of the published client. The prompts of runs from that
-// time must not change, so the old rule stays here. transcript_snapshot_order.go has the current one.
+// Up to level 15, a transcript merged a MESSAGES_SNAPSHOT in the same order as the published AG-UI client. The prompts of runs
+// from that time must not change, so the old rule stays here. transcript_snapshot_order.go has the current one.
 
 // HasSnapshot reports whether a transcript has processed a MESSAGES_SNAPSHOT. Only then can [KindTranscript] and
 // [KindLevel15Transcript] differ.
 func HasSnapshot(transcript Fold) bool { return transcript.(*transcriptFold).hasSnapshot }
 
 // inClientOrder returns the conversation after a snapshot for [KindLevel15Transcript], as the published client merges it.
-// Existing messages keep their order, and new ones follow.
+// Existing messages keep their order, and new ones follow. omitted decides which messages stay although the snapshot lacks them.
+//
+// An envelope is a shortened transcript that runlog has given to a host. A snapshot can repeat its messages. These copies never
+// enter the conversation, but they show that their originals still exist.
 func (c *conversation) inClientOrder(snapshot []*message, omitted *omissions) []*message {
-	last := make(map[string]*message, len(snapshot)) // the last message with each id
-	inEnvelope := make(map[string]bool)              // ids that an envelope repeats: these messages still exist
+	lastByID := make(map[string]*message, len(snapshot)) // the snapshot's last message with each id
+	inEnvelope := make(map[string]bool)                  // ids that an envelope repeats: these messages still exist
 	for _, m := range snapshot {
 		if m.isFromEnvelope() {
 			inEnvelope[keyOf(m.id)] = true
 		} else {
-			last[keyOf(m.id)] = m
+			lastByID[keyOf(m.id)] = m
 		}
 	}
 	msgs := make([]*message, 0, max(c.len, len(snapshot)))
 	present := make(map[string]bool, len(msgs))
 	for e := c.head; e != nil; e = e.next {
 		key := keyOf(e.msg.id)
-		m := last[key]
+		m := lastByID[key]
 		switch {
 		// The snapshot's version replaces the message. If its id occurs twice in the conversation, both positions share that version.
 		case m != nil:
 			m.shared = present[key]
+			// A system message from a frontend stays marked as untrusted, also if the snapshot lacks the mark.
 			m.inheritUntrusted(e.msg)
-		// The message stays as it is: an envelope (a shortened transcript) repeats it, or the snapshot does not cover its kind.
+		// The message stays as it is: an envelope repeats it, or the snapshot does not cover its kind.
 		case inEnvelope[key], omitted.keeps(e.msg):
 			m = e.msg
 		default:

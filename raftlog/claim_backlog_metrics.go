@@ -38,7 +38,7 @@ type AgentService struct {
 	OldestReadyMs int64
 }
 
-// ServiceReply has the agents with ready runs or a live host.
+// ServiceReply is the response to the internal RPC AgentService. It has the agents with ready runs or a live host.
 type ServiceReply struct {
 	Agents map[event.AgentName]AgentService
 }
@@ -122,7 +122,8 @@ func (m backlogMetrics) Collect(to chan<- prometheus.Metric) {
 }
 
 // limitAgentLabels keeps the maxAgentLabels names with the most ready runs, and adds up the others under otherAgents. The
-// empty name is always there in addition, so that a Prometheus query finds a series even without any backlog. It changes all.
+// empty name is always there in addition, so that a Prometheus query finds a series even without any backlog. The function
+// removes that name from its argument.
 func limitAgentLabels(all map[event.AgentName]lease.Backlog) map[event.AgentName]lease.Backlog {
 	few := map[event.AgentName]lease.Backlog{"": all[""]}
 	delete(all, "")

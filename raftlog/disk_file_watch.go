@@ -31,14 +31,14 @@ type fileWatch struct {
 // run watches until ctx ends or a file is missing.
 func (w *fileWatch) run(ctx context.Context) {
 	for sleep.For(ctx, watchFilesEvery) == nil {
-		missing := w.log.CheckFiles()
-		if missing == nil {
+		errMissing := w.log.CheckFiles()
+		if errMissing == nil {
 			continue
 		}
 		if err := w.saveState(ctx); err != nil {
-			w.failStop(fmt.Errorf("%w. The state may lack the last writes: %v", missing, err))
+			w.failStop(fmt.Errorf("%w. The state may lack the last writes: %v", errMissing, err))
 		} else {
-			w.failStop(fmt.Errorf("%w. The state was saved with all writes that this node has applied", missing))
+			w.failStop(fmt.Errorf("%w. The state was saved with all writes that this node has applied", errMissing))
 		}
 		return
 	}

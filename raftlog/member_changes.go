@@ -122,7 +122,8 @@ func (m *membership) change(ctx context.Context, method string, args any, change
 	for {
 		changed := m.leadership.changed.C()
 		err := m.changeOnce(ctx, method, args, changeLocally)
-		// A rejection is final. So is a RivalError, with which a single node reports a second cluster. Other errors are retried.
+		// A rejection is final. So is a RivalError: a single node takes no writes, because nodes of its bootstrap list belong to
+		// another cluster. Other errors are retried after a short pause, or as soon as leadership changes.
 		if err == nil || errors.As(err, new(*MembershipError)) || errors.As(err, new(*RivalError)) {
 			return err
 		}
@@ -212,9 +213,11 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 		return err
 	}
 	defer unlock()
+	// If this node is the only member and has moved, the configuration still has its old address. Correct that first.
 	if err := m.storeOwnAddress(ctx); err != nil {
 		return err
 	}
+	// Each call of Raft below gets index, so that it fails if the configuration has changed since. Their 0 means no timeout.
 	conf, index, err := m.currentConfiguration()
 	if err != nil {
 		return err
@@ -233,7 +236,8 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 		// A voter should lose its vote.
 		return m.demote(ctx, conf, index, have)
 	case member && have.Address == addr:
-		// The node is a member at this address already. If it should get a vote, the autopilot gives it one.
+		// The node is a member at this address already. If it should vote, the leader's autopilot promotes it once it has
+		// caught up.
 		return nil
 	case member && have.Suffrage == raft.Voter:
 		// A voter has moved. AddVoter then only changes its address.
@@ -378,6 +382,7 @@ func (m *membership) checkQuorumWithout(ctx context.Context, conf raft.Configura
 			continue
 		}
 		voters++
+		// A voter has caught up if it is at most readyLag entries behind.
 		if r := replies[i].status; r != nil && r.Applied+readyLag >= m.raft.CommitIndex() {
 			healthy++
 		}

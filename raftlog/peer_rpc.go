@@ -39,7 +39,7 @@ type connection struct {
 // on returns the receiver of the calls on one connection. It is a [peer.Receiver].
 func (s *service) on(ctx context.Context) any { return &connection{s, ctx} }
 
-// leaderTerm returns the node's leader term. It is also nil while the node starts.
+// leaderTerm returns the term in which this node is the leader. It is nil if the node does not lead, or is still starting.
 func (s *service) leaderTerm() *leaderTerm {
 	if s.n.started() != nil {
 		return nil
@@ -50,7 +50,7 @@ func (s *service) leaderTerm() *leaderTerm {
 // Empty is an argument or reply without content. gob rejects a struct without fields.
 type Empty struct{ Unused bool }
 
-// Forward commits the group of another node.
+// Forward commits a group of commands that a follower has collected from its clients and sent to this node, its leader.
 func (s *service) Forward(args *ForwardArgs, reply *ForwardReply) (err error) {
 	if s.leaderTerm() == nil {
 		// A reply without outcomes tells the caller that this node does not lead, and that nothing was appended.

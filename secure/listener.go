@@ -123,20 +123,22 @@ func (g *handshakeListener) closeOldest() {
 	}
 }
 
-// handshake returns the connection from which the server reads its requests, with or without TLS. [socket.Wrap] adds writes that
-// do not wait, and limits what the kernel keeps for a slow reader.
+// handshake returns the connection from which the server reads its requests, with or without TLS. Both kinds go through
+// [socket.Wrap], which limits what the kernel keeps for a slow reader. It also adds writes that do not wait, so that one
+// goroutine can write to many readers.
 func (g *handshakeListener) handshake(c net.Conn) (net.Conn, error) {
 	if g.plain {
-		again, isTLS, err := firstbyte.Peek(c)
+		// Peek consumes the first byte of c. The connection that it returns delivers that byte again.
+		peeked, isTLS, err := firstbyte.Peek(c)
 		if err != nil {
 			return nil, err
 		}
 		if !isTLS {
-			return socket.Wrap(again), nil // for the limits of socket.Write
+			return socket.Wrap(peeked), nil
 		}
-		c = again
+		c = peeked
 	}
-	t := tls.Server(socket.Wrap(c), g.conf) // so that one goroutine can write to many readers
+	t := tls.Server(socket.Wrap(c), g.conf)
 	// A failed handshake is passed on too. The HTTP server gets the same error from the connection, and tells a client without TLS
 	// that this port needs it.
 	_ = t.HandshakeContext(g.open)

@@ -9,7 +9,10 @@ import (
 	"github.com/runlog/runlog/archive/bucket"
 )
 
-// parallelRequests is how many objects are deleted or downloaded at the same time. Six hours can have 21,600 of them.
+// The backup has bases, which are copies of the state, and log objects, which are ranges of the Raft entries after them.
+
+// parallelRequests is how many objects are deleted or downloaded at the same time. There can be many: with one log object a
+// second, six hours have 21,600.
 const parallelRequests = 16
 
 // Prune deletes the bases and log objects that the two newest bases do not need. If it finds a gap after the newest
@@ -39,8 +42,8 @@ func (s *Shipper) Prune(ctx context.Context) error {
 	return nil
 }
 
-// Discard deletes all bases and log objects in a cluster's folder. A cluster that takes over the folder of another
-// history calls it, because a restore must never mix two histories.
+// Discard deletes all bases and log objects in a cluster's folder. A cluster calls it when it takes over a folder whose backup
+// has other entries than its own log (another history), because a restore must never mix two histories.
 func Discard(ctx context.Context, store bucket.Store) error {
 	l, err := list(ctx, store)
 	if err == nil {

@@ -14,7 +14,8 @@ import (
 )
 
 // A replay turns the continuous backup into a backup file. It restores a base, which is a copy of the state, and applies the log
-// objects after it, which are ranges of Raft entries.
+// objects after it, which are ranges of Raft entries. The events of archived runs are not in the state. They are in packs,
+// which are further objects in the bucket.
 
 // Source says which backup is read.
 type Source struct {
@@ -132,6 +133,7 @@ func withListing(ctx context.Context, store bucket.Store, f func(listing) error)
 			return err
 		}
 		now, listErr := list(ctx, store)
+		// If the new listing only has more log objects at its end, a change of the backup has not caused the error.
 		if listErr != nil || now.extends(l) {
 			return err
 		}
@@ -169,6 +171,7 @@ func rebuild(ctx context.Context, objects downloads, cluster string, l listing, 
 			loss.LastGood = max(loss.LastGood, state.verifiedIndex)
 			state.close()
 		}
+		// No other base helps if the caller has given up, or if this build is too old for the backup.
 		if ctx.Err() != nil || errors.Is(err, errNewerLevel) {
 			return nil, how, cmp.Or(ctx.Err(), err)
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// checkPacks downloads each pack of a state, and compares it with its checksum. A restored cluster can have inherited packs, which
-// are in the folder of the earlier cluster.
+// checkPacks downloads each pack of a state, and compares it with its checksum. A pack is an object with the events of archived
+// runs. A restored cluster can have inherited packs, which are in the folder of the earlier cluster.
 func (v *verifier) checkPacks(ctx context.Context, state *fsm.Machine) error {
 	packs, err := livePacks(ctx, state)
 	if err != nil {
@@ -19,6 +19,7 @@ func (v *verifier) checkPacks(ctx context.Context, state *fsm.Machine) error {
 	}
 	for _, p := range packs {
 		key := packPath(p.ID)
+		// The verification can begin again. A pack that it has found intact is then not downloaded a second time.
 		if !v.intactPacks[key] {
 			damage, err := v.downloadAndCheck(ctx, key, func(f *os.File, _ int64) error { return fsm.CheckPack(p, f) })
 			if err != nil {
@@ -35,6 +36,7 @@ func (v *verifier) checkPacks(ctx context.Context, state *fsm.Machine) error {
 		v.intactPacks[key] = true
 		v.Packs++
 	}
+	// Collect the intact packs that should have table files, for the later check of those files.
 	v.tabled, err = v.packsWithTables(ctx, state)
 	return err
 }

@@ -25,8 +25,9 @@ type attempt struct {
 	messages []span // they are open in the log
 }
 
-// try runs the function of the step once. It returns the stored record, which has the outcome or announces a retry. An
-// error means that the work has stopped, or that the step around this one has timed out.
+// try stores begin, the record that announces an attempt, and runs the function of the step once. It returns the stored record,
+// which has the outcome or announces a retry. An error means that this host's work on the run has stopped, or that the step
+// around this one has timed out.
 func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error) {
 	x := t.outer.execution
 	if err := cmp.Or(t.start(begin), t.outer.stopped()); err != nil {
@@ -38,7 +39,7 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 	r, err := a.finish(x.traceSpans.ofAttempt(ctx, t.name()), fn)
 	switch {
 	case err == nil:
-		// The stored record has the tokens of the attempt.
+		// The stored record has the model tokens that the attempt has used, so the execution need not keep them any more.
 		x.markStored(a.step)
 	case err == errExpired:
 		// The attempt could store no record, because the step around it has timed out.
@@ -47,10 +48,11 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 	return r, err
 }
 
-// finish calls the function, and stores how it has ended.
+// finish calls the function, and stores how it has ended. The error errExpired from a.call means a timeout.
 func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
 	open := a.outer.execution.openSteps
 	value, err := a.call(ctx, fn)
+	// Report that the function is over, and whether it has failed. This ends the sleeps, inboxes and calls inside the step.
 	open.end(a.inner, err != nil)
 	// fault is set if the function has emitted something that cannot be stored.
 	messages, events, fault := a.step.close()
@@ -65,7 +67,8 @@ func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
 		r.Interrupted, r.Code = true, event.CodeStepTimeout
 		return a.storeFailure(a.outcome(r), each(a.messages, span.withdrawal))
 	case err == errExpired:
-		// Any other step that has timed out may try again.
+		// Any other step that has timed out may try again. failed(isTool) makes an error of the record, and retries(timedOut)
+		// returns the step's retry policy.
 		r := a.timedOut(a.ended)
 		return a.fail(ctx, r, a.outcome(r).failed(false), a.step.retries(true))
 	case err != nil:
@@ -134,6 +137,7 @@ func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, 
 	}
 	x := a.outer.execution
 	// Record the tool calls that the step has emitted. They are calls of this run, even if an earlier run has used their ids.
+	// x.earlier has the steps of failed runs that have resumed the same interrupt, and x.journal has the history of this run.
 	x.earlier.recordCalls(events)
 	x.journal.recordCalls(events)
 	return r, nil

@@ -67,7 +67,8 @@ func summarize(ctx context.Context, root *scope) error {
 		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), mayRepeat: true}
 		var due *client.NextSummary
 		if !root.history(t.local).called() {
-			// No earlier host has begun summary n, so ask the node whether one is due. If not, the conversation is final.
+			// No earlier host has begun summary n, so ask the node whether one is due. If not, the conversation is final. After a
+			// failed read, due is nil too, and the error is returned.
 			branch, err := s.read(mayBegin)
 			if due = branch.NextSummary; due == nil {
 				x.summarized = &branch.Transcript
@@ -98,6 +99,7 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("steps: Summarize.Write must return a text that is not empty")
 	}
+	// ids.first is the id of the step's first message.
 	id, content := "summary-"+step.ids.first, fields{"text": text, "before": due.Before}
 	step.Emit(encode(fields{"type": "ACTIVITY_SNAPSHOT", "messageId": id, "activityType": "runlog.summary", "content": content}))
 	return &storedSummary{s.x.handle.Run().RunID, id}, nil
@@ -106,6 +108,7 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 // read returns the conversation in which the newest summary replaces the messages that it covers. If withLimits is true, the
 // node also says whether a further summary is due.
 func (s *summaries) read(withLimits bool) (branch client.SummarizedBranch, err error) {
+	// A retry has no input of its own. Its conversation is that of the first run that it continues.
 	run, q := firstRun(s.x.handle.Run()), client.SummaryQuery{View: client.View{Read: client.Read{Linearizable: true}}}
 	switch claimed := s.x.claimed; {
 	case s.newest != nil:

@@ -58,5 +58,5 @@ func countOrphans(opt badger.Options) error {
 	for _, n := range numbers[max(0, len(numbers)-2):] { // the write that fills a file also starts the next one
 		counts.Update(n, 1)
 	}
-	return counts.Close(-1)
+	return counts.Close(-1) // -1: do not truncate the file
 }

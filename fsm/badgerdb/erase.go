@@ -35,9 +35,11 @@ func (db *DB) StartErase(ctx context.Context, remove func() error, ended func(er
 // [DB.Compact] frees most of the space, but promises nothing. Erase rewrites every table, and checks that all files
 // with old values are gone.
 func (db *DB) Erase(ctx context.Context, remove func() error) error {
+	// A database in memory has no files.
 	if db.dir == "" {
 		return remove()
 	}
+	// merge moves all that was written into the tables of one level. Its argument writes the filler that makes Badger do so.
 	if err := db.merge(ctx, db.fillMemTable); err != nil {
 		return err
 	}
@@ -47,14 +49,15 @@ func (db *DB) Erase(ctx context.Context, remove func() error) error {
 	if err := outliveViews(ctx, db); err != nil {
 		return fmt.Errorf("wait for older views: %w", err)
 	}
-	values, err := db.files("*.vlog")
+	// Only the files that exist now can have old values. The steps below make Badger start new ones.
+	valueLogs, err := db.files("*.vlog")
 	if err != nil {
 		return err
 	}
 	if err := rewriteTables(ctx, db); err != nil {
 		return fmt.Errorf("rewrite the tables: %w", err)
 	}
-	if err := rewriteValues(ctx, db, values); err != nil {
+	if err := rewriteValues(ctx, db, valueLogs); err != nil {
 		return fmt.Errorf("rewrite the value log: %w", err)
 	}
 	return nil
@@ -175,6 +178,7 @@ func rewriteValues(ctx context.Context, db *DB, paths []string) error {
 	}
 	old := slices.DeleteFunc(paths, func(path string) bool { return !unused[path] })
 	return repeat(ctx, func() (bool, error) {
+		// Run Badger's garbage collection on each file that has any unused value, however small its share is.
 		if err := db.collect(ctx, anyShare); err != nil {
 			return false, err
 		}

@@ -10,8 +10,9 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// NameIndex proves that Badger does not have the name of a run or the head of a thread. Badger cannot prove this, because
-// it also returns "not found" after some kinds of damage.
+// NameIndex proves that Badger does not have the name (the id) of a run, or the head of a thread. Badger cannot prove this,
+// because it also returns "not found" after some kinds of damage. Without the proof, a node could take an existing run for a
+// new one.
 //
 // The index divides the keys into short ranges. For each range it has the number of keys, the sum of their hashes, and a
 // Bloom filter. Usually the filter shows that a key is absent. Otherwise the key is looked up in Badger. If Badger does not
@@ -24,10 +25,10 @@ import (
 type NameIndex struct {
 	pages *namePages
 	roots [len(nameKinds)]pageRef // zero without keys
-	keys  uint32                  // the most in a range
+	keys  uint32                  // the maximum number of keys in a range
 }
 
-// nameLimits says about how many ranges an index has in memory, and how many keys a range can have.
+// nameLimits has the approximate number of ranges that an index keeps in memory, and the maximum number of keys in a range.
 type nameLimits struct{ ranges, keys uint32 }
 
 // defaultNameLimits allow 37 MiB. With 256 keys, a filter decides 99.7 % of the lookups of absent keys.
@@ -43,7 +44,7 @@ func newNameIndex(dir string, limits nameLimits) NameIndex {
 
 var errOnDisk = errors.New("the page is not in memory")
 
-// rangeOf returns the range to which a key belongs.
+// rangeOf returns the range to which a key belongs. Without useDisk, it fails if it needs a page from the temporary file.
 func (x NameIndex) rangeOf(key []byte, useDisk bool) (r nameRange, bounds keyBounds, err error) {
 	ref, bounds := x.roots[bytes.IndexByte(nameKinds[:], key[0])], boundsOfKind(key[0])
 	// Descend from the root. A zero root means that there are no keys. The zero range is then returned, whose filter lacks every key.

@@ -110,6 +110,7 @@ func (c *Chunk) append(epoch event.Epoch, t event.Time, raw []byte) (record []by
 
 // Record returns the encoded record number i.
 func (c *Chunk) Record(i int) []byte {
+	// A framed record has no bytes in Buf, so it is the only kind for which this is empty.
 	if record := c.unframed(i, i+1); len(record) > 0 {
 		return record
 	}
@@ -127,8 +128,8 @@ func (c *Chunk) unframed(from, to int) []byte {
 // minPackedBytes is how many bytes of records are worth compressing.
 const minPackedBytes = 512
 
-// segments cuts the chunk into segment values of at most maxSegmentBytes of records and hands each to put. frames has the
-// frame of each framed record.
+// segments cuts the chunk into segment values of at most maxSegmentBytes of records and hands each to put. p is the zstd
+// compressor. frames has the frame of each framed record.
 func (c *Chunk) segments(p *packer, frames [][]byte, put func(first event.Offset, value []byte) error) error {
 	chain := c.chainBefore
 	for i := 0; i < len(c.Starts); {
@@ -171,6 +172,7 @@ func segmentValue(p *packer, count int, before, after uint64, records []byte) []
 	return append(value, records...)
 }
 
+// segmentHeader returns the fields before the records. The slice has capacity for room more bytes. The 32 is for the header.
 func segmentHeader(version byte, count int, before, after uint64, room int) []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, room+32)}}
 	e.Byte(version)
@@ -192,7 +194,7 @@ type segment struct {
 func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }
 
 // unpackedSize returns the memory that decodeSegment needs to decompress a segment with one record, which can be very large. For other
-// segments it returns 0, because they are small.
+// segments it returns 0, because they are small. sealed is the stored value, with its checksum.
 func unpackedSize(sealed []byte) int64 {
 	// The header of a segment with one record: version, count (one byte, with the value 1), chainBefore and chainAfter.
 	const header = 1 + 1 + 8 + 8

@@ -35,6 +35,7 @@ func (api *API) getReady(c *gin.Context) error {
 			r.Ready, status = false, http.StatusServiceUnavailable
 		}
 	}
+	// The route is public, but only a caller with the permission to observe gets the details.
 	if !access.Observes(c) {
 		for i := range r.Checks {
 			r.Checks[i].Detail = ""

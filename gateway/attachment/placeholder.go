@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// Mark is the placeholder that a reader wants instead of each attachment. The attachment's digest follows it. If the mark is
-// empty, attachments stay.
+// Mark is the placeholder that a reader wants instead of each attachment, a large file in base64. The attachment's digest follows
+// the mark, and the reader fetches the file by that digest if it lacks it. If the mark is empty, attachments stay.
 type Mark string
 
 const markLetters = "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-_"
@@ -47,6 +47,7 @@ func (m Mark) ApplyToCopies(copies, originals []json.RawMessage) {
 	if m == "" {
 		return
 	}
+	// known has the hashes of the attachments that the originals have in their fields for files.
 	seed, known := maphash.MakeSeed(), map[uint64]bool{}
 	for _, original := range originals {
 		for _, file := range files(original) {
@@ -54,6 +55,7 @@ func (m Mark) ApplyToCopies(copies, originals []json.RawMessage) {
 		}
 	}
 	isNew := func(file []byte) bool { return !known[maphash.Bytes(seed, file)] }
+	// In returns all attachments of a copy. Those that no original has are dropped from that list, so they stay in the text.
 	for i, text := range copies {
 		copies[i] = replace(text, string(m), slices.DeleteFunc(slices.Collect(In(text)), isNew))
 	}

@@ -63,6 +63,7 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// Respond with the run as JSON. Value counts a large response against the node's memory budget.
 	return api.folds.Value(c, http.StatusAccepted, func(ctx context.Context) (any, error) {
 		run, err := api.replica.Written(ctx, res)
 		if err != nil {
@@ -70,6 +71,7 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 			// have cancelled the run's interrupts. So respond without the fields of that event.
 			run = res.Run
 		}
+		// Add how long the run's lease still lasts.
 		api.leases.Show(run)
 		return run, nil
 	})
@@ -78,11 +80,13 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 // checkCleanup lets only writers cancel a deferred child, which is a run with DeferOn. Such a child starts after the end of its
 // caller, for example to clean up. Otherwise a frontend could prevent the cleanup after its own run.
 func (api *cancelAPI) checkCleanup(ctx context.Context, id event.RunID) error {
+	// who is the request's credential. Its methods return nil if it has the permission.
 	who := access.Of(ctx)
 	if who.Run(ctx, event.MayWrite, id) == nil {
 		return nil
 	}
 	var run event.Run
+	// Prove repeats the read if the run is missing only because this node is behind.
 	err := api.replica.Prove(ctx, func() (err error) {
 		run, err = api.replica.Runs.RunHead(ctx, id)
 		return err

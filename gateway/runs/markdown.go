@@ -13,6 +13,7 @@ import (
 
 // getMarkdown is GET /v1/runs/{runId}/markdown. It returns the transcript as a file for people.
 func (api *API) getMarkdown(c *gin.Context) error {
+	// at is the optional ?at=, the offset before which the transcript ends. offset is that, or else the run's tail.
 	id, at, err := readOf(c, api.State)
 	if err != nil {
 		return err
@@ -22,6 +23,8 @@ func (api *API) getMarkdown(c *gin.Context) error {
 		return err
 	}
 	var b []byte
+	// Answer runs the function within the node's limits for projections. The memory of its result is reserved until free is
+	// called.
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		fold, _, err := api.Reader.Fold(ctx, id, projection.KindTranscript, &offset, event.ScopeRun)
 		if err == nil {

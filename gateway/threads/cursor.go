@@ -34,8 +34,8 @@ const (
 	lapBits               = 0xff * lap
 )
 
-// cursorsFor returns the form for a request. Nodes of older versions and Go programs with an older package
-// client read only cursors without the mark.
+// cursorsFor returns the form for a request. Nodes of older versions and Go programs with an older package client read only
+// cursors without the mark. So the mark is left out while the cluster's level is too low, and for Go's default user agent.
 func (api *API) cursorsFor(c *gin.Context) cursorForm {
 	if api.Threads.Roster().Level < event.LevelAgentStreams || strings.HasPrefix(c.Request.UserAgent(), "Go-http-client/") {
 		return cursorForm{}
@@ -49,7 +49,8 @@ func (f cursorForm) append(dst []byte, c event.ThreadCursor) []byte {
 	return response.AppendOffset(append(dst, '.'), c.Offset)
 }
 
-// parse reads a cursor with or without the mark. Later cursors of the response get its laps.
+// parse reads a cursor with or without the mark. It moves the laps from the ordinal into f, so that append adds them again to
+// the cursors of the response.
 func (f *cursorForm) parse(text string) (event.ThreadCursor, error) {
 	c, err := event.ParseThreadCursor(strings.TrimPrefix(text, cursorMark))
 	f.laps, c.Ordinal = c.Ordinal&lapBits, c.Ordinal&^lapBits

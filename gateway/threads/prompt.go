@@ -41,7 +41,7 @@ type promptQuery struct {
 	format      export.Format
 	maxChars    int
 	model       string          // if set, the prompt has the original replies of this model
-	resultsHead event.RunID     // see resultsAt. Empty: head
+	resultsHead event.RunID     // the run whose branch has the later tool results. Empty: head
 	resultsAt   *event.Offset   // if set, tool calls get the results that resultsHead has before this offset
 	leftOut     map[string]bool // the attachments that a short text replaces, because a model has rejected them
 	allFiles    bool            // false: only the kinds of files that OpenAI's Chat Completions takes
@@ -54,6 +54,8 @@ type promptQuery struct {
 // dot, and the index of the part in that message.
 var attachmentPosition = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
 
+// promptQueryOf reads the parameters of a request, and reports invalid ones to r.q. The bounds of maxChars are those of an
+// envelope, which is a shortened transcript. The default is the upper bound, which stands for no limit.
 func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	q := &promptQuery{
 		thread: r.id, head: r.head(), model: r.q.Text("model"), leftOut: map[string]bool{}, mark: attachment.MarkOf(r.q, roster),
@@ -99,6 +101,8 @@ func (api *API) getPrompt(c *gin.Context) error {
 		return err
 	}
 	var b []byte
+	// Answer runs the function within the node's limits for projections. The memory of its result is reserved until free is
+	// called. Prove repeats the build if a run or an offset is missing only because this node is behind.
 	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		err := api.State.Prove(ctx, func() (err error) {
 			b, err = q.build(ctx, api.Runs, api.replies)
@@ -121,11 +125,13 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 		return nil, err
 	}
 	options := read.packing.PromptOptions()
+	// Weighed says that the run has the newest rules for the size of a prompt. read.older is empty without a summary.
 	options.AfterSummary = read.packing.Weighed && len(read.older) > 0
 	options.LeftOut = q.leftOut
 	options.ChatFilesOnly = options.ChatFilesOnly || !q.allFiles
 	if q.model != "" {
 		search := replySearch{runs: runs, cache: cache, query: q, wanted: map[string]bool{}}
+		// options.Answers are the model's original replies.
 		if options.Answers, err = search.in(ctx, read); err != nil {
 			return nil, err
 		}
@@ -155,6 +161,8 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 	if b = append(b, ']'); p.System != "" {
 		b = response.AppendString(append(b, `,"system":`...), p.System)
 	}
+	// Two things make the response smaller: marks replace the attachments, and the messages that the reader has are not sent
+	// again.
 	q.mark.ApplyToCopies(p.Messages, read.Messages)
 	lists := known.Parse(q.known)
 	b = lists.Append(append(b, `,"messages":`...), "messages", known.Values(p.Messages))
@@ -163,14 +171,14 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 
 // promptRead has the messages for a prompt, before their conversion.
 type promptRead struct {
-	projection.Rehydration
-	runs      []projection.ThreadRun // of the branch. The head is the last
-	bytes     int                    // of the transcript
-	older     map[string]bool        // the ids of the messages that were written before the summary
-	lastReply string                 // the id of the last reply before the summary
-	kind      projection.Kind        // of the transcript
-	packing   projection.Packing
-	later     projection.Fold // the transcript at resultsAt, from which tool calls get their results, or nil
+	projection.Rehydration                        // the selected messages, and how many were kept and omitted
+	runs                   []projection.ThreadRun // of the branch. The head is the last
+	bytes                  int                    // of the transcript
+	older                  map[string]bool        // the ids of the messages that were written before the summary
+	lastReply              string                 // the id of the last reply before the summary
+	kind                   projection.Kind        // of the transcript
+	packing                projection.Packing     // the rules by which the messages are selected
+	later                  projection.Fold        // the transcript at resultsAt, from which tool calls get their results, or nil
 }
 
 // read checks the runs that the request names, chooses the rules for the head, and selects the messages.

@@ -62,7 +62,8 @@ func collectOrphans(ctx context.Context) (start func(*exec.Cmd) error) {
 	}
 }
 
-// endChildren kills all processes below this one.
+// endChildren kills all processes below this one. The children of a killed process become children of this one (see
+// adoptOrphans), so it repeats until none is left, for at most five seconds.
 func endChildren() {
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		all := children()
@@ -91,8 +92,8 @@ func children() []int {
 	return all
 }
 
-// endLeftovers kills processes that earlier hosts with that name left behind, when all processes of a host
-// were killed at once.
+// endLeftovers kills processes that earlier hosts with that name left behind, when all processes of a host were killed at
+// once. It recognizes them by an inherited environment variable, which names a host that is dead: see [leftOver].
 func endLeftovers(host string) {
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		found := false

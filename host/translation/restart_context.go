@@ -16,8 +16,8 @@ import (
 // describedCalls is how many interrupted calls the agent is told about.
 const describedCalls = 20
 
-// Recall reads an event that an earlier scribe has written. After all events of a turn, the scribe knows the turn's
-// calls as that scribe did, also those of the runs before an interrupt.
+// Recall reads an event from the log, which the scribe of an earlier run or host has written. After all events of a turn, s
+// knows the turn's calls as that scribe did, also those of the runs before an interrupt.
 func (s *Scribe) Recall(raw json.RawMessage) {
 	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
@@ -63,6 +63,7 @@ func (s *Scribe) recallCallProgress(e loggedEvent) {
 	case "TOOL_CALL_END":
 		c.open = false
 	case "TOOL_CALL_RESULT":
+		// final says that the result is not provisional.
 		c.result, c.final = e.MessageID, true
 		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
 		if e.Metadata.Interrupted {

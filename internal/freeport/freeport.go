@@ -24,8 +24,8 @@ const (
 var reserved struct {
 	sync.Mutex
 	locks []net.Listener // one listener on the first port of each block; they are kept here because a garbage-collected listener is closed
-	next  int            // port of the newest block
-	end   int            // end of that block
+	next  int            // the next port to try in the newest block
+	end   int            // the port after that block
 }
 
 // Take returns the first of n free consecutive ports, at most 255. No other caller gets these ports while this
@@ -61,6 +61,7 @@ func addr(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 // takeBlock reserves the next free block. The process that listens on the first port of a block owns it.
 func takeBlock() error {
 	for i := range blocks {
+		// The process id chooses the first block to try, so that processes seldom compete for the same one.
 		port := first + (os.Getpid()+i)%blocks*blockSize
 		if l, err := net.Listen("tcp", addr(port)); err == nil {
 			reserved.locks, reserved.next, reserved.end = append(reserved.locks, l), port+1, port+blockSize

@@ -23,8 +23,8 @@ func Inside[T net.Conn](c net.Conn) (found T, ok bool) {
 // Sender writes to a connection without waiting. It is not safe for concurrent use.
 type Sender struct {
 	raw  syscall.RawConn
-	call func(fd uintptr) bool // the method try. Making it for each write would need memory
-	left []byte                // of the text that try writes
+	call func(fd uintptr) bool // the method value s.try, kept here so that a write allocates nothing
+	left []byte                // the bytes that try has not written yet
 	err  error                 // of try
 }
 
@@ -56,6 +56,7 @@ func (s *Sender) Send(b []byte) (rest []byte, err error) {
 // runtime wait until the socket takes more.
 func (s *Sender) try(fd uintptr) (done bool) {
 	for {
+		// This is the package's function Send, which makes one system call, and not the method above.
 		n, err := Send(fd, s.left)
 		switch err {
 		case nil:

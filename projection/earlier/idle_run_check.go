@@ -41,30 +41,37 @@ func showsWork(r *Run, e event.Record) bool {
 	return true
 }
 
-// isPreparation reports whether a package can store a step with this name for an agent that calls no step.
+// isPreparation reports whether a step is only bookkeeping of runlog's client packages, and so no work of the agent. Such a step
+// writes a summary of the conversation ("%summary#"), or marks which path the run takes at a change of the code ("%changed:").
 func isPreparation(name string) bool {
 	return strings.HasPrefix(name, "%summary#") || strings.HasPrefix(name, "%changed:")
 }
 
-// StepsThatNeedChildren returns the steps whose child runs a retry needs. chain has the failed runs that it continues. The records do
-// not say which steps have a child, so these are candidates. unfinished has the steps for which the retry gets no stored outcome. void
-// has the steps that have returned null, as each step does that creates a deferred child.
-func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinished, void []string, err error) {
-	t, err := readChain(log, chain, note)
+// StepsThatNeedChildren returns the names of the steps whose child runs a retry needs. chain has the failed runs that the retry
+// continues, and note has its options. The step records do not say which steps have a child, so both lists are only candidates:
+//
+//   - unfinished has the steps for which the retry gets no stored outcome.
+//   - returnedNull has the steps that have returned null. A step does so when it creates a deferred child, which is a run that
+//     starts only after the end of its caller.
+func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinished, returnedNull []string, err error) {
+	history, err := readChain(log, chain, note)
 	if err != nil {
 		return nil, nil, err
 	}
-	open := map[string]bool{}
-	for _, rec := range t.timeline.records {
-		open[rec.name] = true
+	withoutOutcome := map[string]bool{}
+	// The timeline has all step records of the chain, also those that are undone. history.records has only those that the retry
+	// gets.
+	for _, rec := range history.timeline.records {
+		withoutOutcome[rec.name] = true
 	}
-	for _, rec := range t.records {
+	for _, rec := range history.records {
 		if rec.kind.isOutcome() {
-			delete(open, rec.name)
+			delete(withoutOutcome, rec.name)
 		}
+		// A package step is one that a client package has made for its own bookkeeping.
 		if rec.hasNullValue && !isPackageStep(rec.name) {
-			void = append(void, rec.name)
+			returnedNull = append(returnedNull, rec.name)
 		}
 	}
-	return sortedIDs(open), void, nil
+	return sortedIDs(withoutOutcome), returnedNull, nil
 }

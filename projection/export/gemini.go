@@ -19,11 +19,14 @@ type geminiContent struct {
 
 type geminiContents []geminiContent
 
-// noSignature is Google's placeholder "skip_thought_signature_validator" in base64. After the user's newest message, Gemini 3
-// rejects a reply whose first call has neither a signature nor this.
+// noSignature is Google's placeholder "skip_thought_signature_validator" in base64. Gemini attaches a signature of its reasoning
+// to its tool calls. After the user's newest message, Gemini 3 rejects a reply whose first call has neither a signature nor this.
 const noSignature = "c2tpcF90aG91Z2h0X3NpZ25hdHVyZV92YWxpZGF0b3I="
 
-// writeGemini returns the system instruction and the contents for Gemini. For alternate, see [Options.Alternate].
+// writeGemini returns the system instruction and the contents for Gemini.
+//
+// alternate is [Options.Alternate]: placeholder messages make the user begin and the roles alternate. It also turns on
+// noSignature. It is false for runs that began under older rules, whose prompts must not change.
 func writeGemini(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {
 	var (
 		instructions []string
@@ -43,6 +46,7 @@ func writeGemini(groups []messageGroup, alternate bool) (system string, out []js
 				contents.add(e.role, functionResponse(stringObject("name", e.resultOf.name), encode(e.text)))
 			default:
 				parts := geminiParts(e)
+				// The calls are the last parts. A flattened reply has no signature, so its first call gets the placeholder.
 				if firstCall := len(parts) - len(e.calls); alternate && i > userAt && len(e.calls) > 0 {
 					parts[firstCall] = withText(parts[firstCall], "thoughtSignature", noSignature)
 				}
@@ -103,14 +107,15 @@ func geminiParts(e entry) []json.RawMessage {
 	return parts
 }
 
-// geminiTypes are those that Gemini reads, beside audio, video and text.
+// geminiTypes are the MIME types that Gemini reads, beside audio, video and text.
 var geminiTypes = []string{"application/pdf", "image/png", "image/jpeg", "image/gif", "image/webp", "image/heic", "image/heif"}
 
 func geminiReads(mime string) bool {
 	return strings.HasPrefix(mime, "audio/") || strings.HasPrefix(mime, "video/") || slices.Contains(geminiTypes, mime)
 }
 
-// geminiAccepts reports whether Gemini gets an attachment as a part of its own.
+// geminiAccepts reports whether Gemini gets an attachment as a part of its own. Without an address, these are the attachments
+// that OpenAI's Chat Completions takes (chatAccepts), and inline data of a type that Gemini reads.
 func geminiAccepts(p part) bool {
 	if address := geminiAddress(p); address != "" {
 		mime := p.typeAt(address)
@@ -119,7 +124,7 @@ func geminiAccepts(p part) bool {
 	return chatAccepts(p) || p.data != nil && geminiReads(p.mime)
 }
 
-// geminiAddress returns where Gemini finds an attachment, or "".
+// geminiAddress returns where Gemini finds an attachment: its id in Google's file storage, or its URL. It is "" if it has none.
 func geminiAddress(p part) string {
 	if p.provider == "google" || p.provider == "gemini" {
 		return p.fileID
@@ -127,14 +132,17 @@ func geminiAddress(p part) string {
 	return p.url
 }
 
+// geminiPart converts a text, or an attachment that geminiAccepts has accepted.
 func geminiPart(p part) json.RawMessage {
 	switch address := geminiAddress(p); {
+	// Inline audio in a format that Chat Completions takes. openAIAudio has the format's short name for each MIME type.
 	case p.isChatAudio():
 		return withField(nil, "inlineData", stringObject("mimeType", "audio/"+openAIAudio[p.mime], "data", p.base64()))
 	case p.kind == "text":
 		return stringObject("text", p.text)
 	case p.data != nil:
 		return withField(nil, "inlineData", stringObject("mimeType", p.mime, "data", p.base64()))
+	// The attachment has neither data nor an address, only an id in OpenAI's file storage.
 	case address == "":
 		return stringObject("text", "[a file that only OpenAI can read]")
 	case p.typeAt(address) == "":

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// Origin says from which cluster a cluster has got its first state. It is only for people. Its JSON is stored in data
-// directories and in archives.
+// Origin is for a cluster that was made from another one, by a restore or a recovery. It says where the first state came from.
+// It is only for people. Its JSON is stored in data directories and in archives.
 type Origin struct {
 	// ClusterID is the new cluster, and From the old one.
 	ClusterID string `json:"clusterId"`
@@ -18,7 +18,8 @@ type Origin struct {
 	Index uint64 `json:"index"`
 	// LogTime is the time of that entry in Unix milliseconds. 0: not known.
 	LogTime int64 `json:"logTime,omitempty"`
-	// UnusedUntil is an index of the new cluster up to which no client has written. 0: not known. Only archives have it.
+	// UnusedUntil is an index of the new cluster up to which no client has written. With it, the summary of a backup can show
+	// that nobody has used a restored cluster. 0: not known. Only archives have it.
 	UnusedUntil uint64 `json:"unusedUntil,omitempty"`
 	// Recovered says that the state came from a node of the old cluster, and not from a backup.
 	Recovered bool `json:"recovered,omitempty"`

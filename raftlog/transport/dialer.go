@@ -44,7 +44,8 @@ func dialerFrom(addr string) dialer {
 		return dialer{}
 	}
 	ip, err := netip.ParseAddr(host)
-	if err != nil || ip.IsUnspecified() { // a name can have several addresses
+	// The host is a DNS name or a wildcard such as 0.0.0.0. Both can stand for several addresses, so the system chooses.
+	if err != nil || ip.IsUnspecified() {
 		return dialer{}
 	}
 	return dialer{ip: ip.Unmap()}
@@ -52,29 +53,30 @@ func dialerFrom(addr string) dialer {
 
 // source returns the local address for a connection to host:port. The system chooses it if the two addresses may not
 // work together: IPv4 and IPv6, loopback and others, or names.
-func (f dialer) source(addr string) net.Addr {
-	to := dialerFrom(addr).ip
-	if !f.ip.IsValid() || !to.IsValid() || f.ip.Is4() != to.Is4() || f.ip.IsLoopback() != to.IsLoopback() {
+func (d dialer) source(addr string) net.Addr {
+	to := dialerFrom(addr).ip // dialerFrom only serves to parse the target's IP address
+	if !d.ip.IsValid() || !to.IsValid() || d.ip.Is4() != to.Is4() || d.ip.IsLoopback() != to.IsLoopback() {
 		return nil
 	}
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(f.ip, 0))
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.ip, 0))
 }
 
-func (f dialer) dial(ctx context.Context, addr string, kind byte) (net.Conn, error) {
+// dial connects to addr, and sends kind as the first byte: streamRaft or streamPeers.
+func (d dialer) dial(ctx context.Context, addr string, kind byte) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	connect := func() (net.Conn, error) {
-		if f.connect != nil {
-			return f.connect(ctx, addr)
+		if d.connect != nil {
+			return d.connect(ctx, addr)
 		}
-		return (&net.Dialer{LocalAddr: f.source(addr)}).DialContext(ctx, "tcp", addr)
+		return (&net.Dialer{LocalAddr: d.source(addr)}).DialContext(ctx, "tcp", addr)
 	}
 	var c net.Conn
 	var err error
-	if f.tlsLayer == nil {
+	if d.tlsLayer == nil {
 		c, err = connect()
 	} else {
-		c, err = f.tlsLayer.dial(ctx, connect)
+		c, err = d.tlsLayer.dial(ctx, connect)
 	}
 	if err != nil {
 		return nil, err

@@ -75,6 +75,7 @@ func (d *deliveries) match(w *write, r *read) {
 		return
 	}
 	w.spanCount++
+	// The new span is a child of the write's span, which w.Parent names in the form of a traceparent header.
 	ctx := header.Extract(context.Background(), propagation.MapCarrier{"traceparent": w.Parent})
 	_, span := d.spans.Start(ctx, "deliver", api.WithSpanKind(api.SpanKindConsumer), api.WithTimestamp(r.began), api.WithAttributes(
 		attribute.String("runlog.run", w.Run), attribute.Int64("runlog.offset", int64(max(uint64(r.from), w.From)))))

@@ -12,8 +12,10 @@ import (
 // saveEvery is how old the file of a checkpoint can be.
 const saveEvery = time.Second
 
-// exportCheckpoint is the offset in the stream of changes before which all ended runs are exported or counted as dropped. The
-// leader sends it to the other nodes, and each node keeps it in a file. So the checkpoint of a new leader can be behind, and
+// exportCheckpoint says how far the export of traces has come. The export reads the stream of changes, in which the cluster lists
+// the changes of all runs. The checkpoint is the offset in it before which all ended runs are exported or counted as dropped.
+//
+// The leader sends it to the other nodes, and each node keeps it in a file. So the checkpoint of a new leader can be behind, and
 // some runs are exported again with the same ids. The checkpoint is never ahead.
 type exportCheckpoint struct {
 	file string
@@ -46,9 +48,11 @@ func (p *exportCheckpoint) set(next event.Offset) {
 	p.next, p.known = next, true
 }
 
-// initialize moves the checkpoint to the tail of the changes in two cases. If the export is new, it skips the runs that have ended
-// before. And a leader's checkpoint can be beyond the tail, if the cluster was recovered from a node that lacked the last changes.
-// On a follower that is normal, because it can be behind.
+// initialize moves the checkpoint to the tail of the changes in two cases:
+//
+//   - There is no checkpoint, because the export is new. It then skips the runs that have ended before.
+//   - The leader's checkpoint is beyond the tail, because the cluster was recovered from a node that lacked the last changes.
+//     A follower keeps such a checkpoint, because its own tail can be behind.
 func (p *exportCheckpoint) initialize(tail event.Offset, leads bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

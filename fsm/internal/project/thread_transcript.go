@@ -26,8 +26,8 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	// The ordinal of a cursor also contains an era. Place leaves only the position in the thread.
 	before.Ordinal = before.Ordinal.Place()
 	var cache *transcriptCache
-	var archived bool
-	if err := rd.state.Lookup(func() error { cache, archived = rd.cache.transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
+	var hasArchive bool
+	if err := rd.state.Lookup(func() error { cache, hasArchive = rd.cache.transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
 		return nil, nil, err
 	}
 	computeUncached := func() (projection.Fold, func(), error) {
@@ -41,6 +41,7 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 		return computeUncached()
 	}
 	lockedCtx := memory.OnWait(ctx, t.lock.stall)
+	// Wait until the memory budget has room for a response that is made from the cached transcript.
 	if err := t.reserve(lockedCtx); err != nil {
 		cache.release(key, t)
 		return nil, nil, err
@@ -56,7 +57,7 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 		err = rd.advance(lockedCtx, id, t, before)
 	} else if err == nil {
 		// The cluster has archived runs, so reading the whole thread may have to wait for the archive.
-		if archived {
+		if hasArchive {
 			t.lock.stall()
 		}
 		err = rd.startTranscript(lockedCtx, id, t, before, deleted)
@@ -80,8 +81,8 @@ func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error)
 	return n, err
 }
 
-// startTranscript computes the transcript from the stored checkpoints. deleted is the number of deleted runs before
-// that.
+// startTranscript computes the transcript from the stored checkpoints, and puts it into t. deleted is what deletedRuns has
+// returned just before. t.at becomes the transcript's position, and t.begun says whether the run there has begun in the fold.
 func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.ThreadID, t *threadTranscript, before event.ThreadCursor, deleted uint64) (err error) {
 	if t.fold, t.begun, err = rd.foldThreadTo(ctx, id, before); err != nil {
 		return err
@@ -147,29 +148,30 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 
 // advance processes the events between the transcript's position and a cursor.
 func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *threadTranscript, before event.ThreadCursor) error {
-	var ahead read.ThreadPrefetch
+	var prefetch read.ThreadPrefetch
 	for {
-		last := t.at.Ordinal == before.Ordinal
-		s, _, err := rd.state.ReadPosition(id, t.at.Ordinal)
+		isLast := t.at.Ordinal == before.Ordinal
+		reading, _, err := rd.state.ReadPosition(id, t.at.Ordinal)
 		if err != nil {
 			return err
 		}
 		// A deleted run is stepped over, unless the transcript or the cursor is inside it.
-		if s == nil && (t.begun || last && before.Offset > 0) {
+		if reading == nil && (t.begun || isLast && before.Offset > 0) {
 			return event.ErrRunNotFound // deleted a moment ago
 		}
-		if s != nil {
-			to := s.Run.Tail
-			if last {
+		if reading != nil {
+			to := reading.Run.Tail
+			if isLast {
 				to = before.Offset
 			}
-			t.stallIfArchived(s)
-			if err = ahead.Before(ctx, s, t.at.Offset); err == nil {
-				err = t.extend(ctx, s, to)
+			t.stallIfArchived(reading)
+			// If the run is only in the archive, fetch it together with the next runs of the thread.
+			if err = prefetch.Before(ctx, reading, t.at.Offset); err == nil {
+				err = t.extend(ctx, reading, to)
 			}
-			s.Close()
+			reading.Close()
 		}
-		if err != nil || last {
+		if err != nil || isLast {
 			return err
 		}
 		t.at, t.begun = event.ThreadCursor{Ordinal: t.at.Ordinal + 1}, false
@@ -199,12 +201,14 @@ func (t *threadTranscript) extend(ctx context.Context, s *state.RunRead, to even
 	}
 	if !t.begun {
 		projection.BeginRun(t.fold, s.Run.ID)
+		// A run's number counts from 1, and its ordinal from 0.
 		projection.NumberRun(t.fold, uint64(s.Run.Ordinal)+1)
 		t.begun = true
 	}
 	if t.at.Offset == to {
 		return nil
 	}
+	// Wait until the memory budget has room for the transcript with the new events.
 	if err := reserve(ctx, int64(t.fold.Size())+bytesOf(s, to-t.at.Offset), s); err != nil {
 		return err
 	}

@@ -41,12 +41,12 @@ const (
 	maxChecked = 1000
 )
 
-// retentionSearch stores how far the leader's search for runs to purge has come. Between two searches, the oldest
-// entries of the index change only when runs are purged. For the exception, see [retentionSearch.stepBack].
+// retentionSearch stores how far the leader's search for runs to purge has come. The next search can continue there, because a
+// run that ends later normally gets its entry behind that position. For the exception, see [retentionSearch.stepBack].
 type retentionSearch struct {
 	state *state.State
 
-	ended *upkeep.EndedIndex
+	ended *upkeep.EndedIndex // says whether the index is complete (Whole), and whether entries have moved (Moved)
 
 	mu        sync.Mutex
 	store     *stored.Store   // the store that was searched
@@ -55,8 +55,9 @@ type retentionSearch struct {
 	worked    time.Duration   // the time that the searches have taken since then
 	skipped   bool            // these searches have skipped a run that must stay
 	from      [2][]byte       // for each part of the index, the first entry to check
-	passed    uint64          // the number of runs in the part EndedByEnd that stay, and come before its first entry to check
+	passed    uint64          // how many runs that stay are before from[EndedByEnd]
 
+	// For stepBack.
 	flushed uint64 // the last log entry that the previous search could see
 	since   []byte // the lowest key that flushes after that entry can add to the part EndedByTerm
 }
@@ -77,8 +78,8 @@ func (s *retentionSearch) begin(st *stored.Store, retention event.Retention) {
 	s.from = [2][]byte{{stored.KeyEnded, stored.EndedByEnd}, {stored.KeyEnded, stored.EndedByTerm}}
 }
 
-// stepBack lets the search see the runs that were flushed since the previous one. If such a run has a short retention time
-// (its term), its entry is before those of older runs with long terms, where the search may be waiting.
+// stepBack lets the search see the runs that were flushed since the previous one. For example, the search waits at a run that is
+// due in a month, and a run ends whose own retention time is a minute. The new entry is then before the search's position.
 func (s *retentionSearch) stepBack(txn *badger.Txn) error {
 	since, flushed, err := stored.EndedSince(txn)
 	if err != nil || flushed == s.flushed {
@@ -121,6 +122,7 @@ func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadabl
 func (s *retentionSearch) newPurgeScan(limit int) (*purgeScan, *stored.Store) {
 	s.state.Mu.RLock()
 	defer s.state.Mu.RUnlock()
+	// Nothing is purged while the index of ended runs is incomplete, or while retention is suspended.
 	if s.state.Store == nil || !s.ended.Whole.Load() || s.state.Active.Meta.Retention.Suspended {
 		return nil, nil
 	}
@@ -140,7 +142,7 @@ type purgeScan struct {
 	retention event.Retention
 	retained  uint64 // the number of ended runs under the cluster's retention
 
-	seen       int
+	seen       int // how many entries this search has checked
 	due        []event.Command
 	unreadable []error
 	stale      [][]byte // outdated entries
@@ -176,11 +178,11 @@ func (p *purgeScan) interruptsOf(id event.ThreadID) (map[stored.Fingerprint]*sto
 
 // part searches one part of the index, from where the previous search ended.
 func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
-	older := uint64(0) // runs in the index before the current one
+	older := uint64(0) // how many runs are in this part of the index before the current entry
 	if part == stored.EndedByEnd {
 		older = s.passed
 	}
-	first, leading := true, true // leading: no entry so far must be checked again
+	first, noneDue := true, true // noneDue: no entry so far was due
 	return badgerdb.ScanFrom(txn, []byte{stored.KeyEnded, part}, s.from[part], func(key, id []byte) (bool, error) {
 		if first {
 			s.from[part], first = key, false // removed entries before it are not read again
@@ -201,7 +203,7 @@ func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 		}
 		// The next search begins behind this entry only if no entry so far was due. A due entry must be seen again, because its
 		// verdict can be lost. A key with an appended zero byte is the next possible key.
-		if leading = leading && outcome != entryDue; leading {
+		if noneDue = noneDue && outcome != entryDue; noneDue {
 			s.from[part] = append(slices.Clone(key), 0)
 			if part == stored.EndedByEnd {
 				s.passed = older
@@ -253,6 +255,7 @@ func (p *purgeScan) checkEntry(key []byte, id event.RunID, newer uint64) (entryO
 		p.stale = append(p.stale, slices.Clone(key))
 		return entryGone, nil
 	}
+	// A pending interrupt can keep the run. Read the interrupts first, and give them to RetentionExpired through its callback.
 	interrupts := make(map[event.ThreadID]map[stored.Fingerprint]*stored.Interrupt)
 	for _, thread := range state.ThreadsOf(&r) {
 		if interrupts[thread], err = p.interruptsOf(thread); err != nil {

@@ -10,7 +10,7 @@ import (
 // The rules for conditional commands, which are applied only if a run, a stream or a schedule is in an expected state. They
 // implement If-Match, If-None-Match and an expected tail.
 
-// applyConditional applies a command unless its condition is false.
+// applyConditional applies a command unless its condition is false. position is the command's index in its log entry.
 func applyConditional(tx *transaction, position int, c *event.Conditional) (event.Result, error) {
 	if refusal, err := checkCondition(tx, c); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
@@ -31,8 +31,8 @@ func checkCondition(tx *transaction, c *event.Conditional) (event.Refusal, error
 	if err != nil {
 		return nil, err
 	}
-	// The append repeats one that was written, or its producer has an outdated epoch. The command's own rule reports either
-	// case, and writes nothing.
+	// An append can name its writer (producer) with an epoch and a sequence number. If it repeats one that was written, or its
+	// epoch is outdated (fenced), the condition is not checked. The command's own rule reports either case, and writes nothing.
 	if p, fenced, err := checkProducer(tx, s.log, producerOf(c.Command)); err != nil || p.repeated() || fenced != nil {
 		return nil, err
 	}

@@ -19,21 +19,25 @@ import (
 // row and the words for each ended run. Catalogs are never changed. To add or remove runs, the indexer builds new catalogs for a
 // slot, and replaces the old ones. The last slot reaches to [index.End], so new runs arrive there. It never has a catalog.
 //
-// A run that only the archive has is copied from the catalog that the archive keeps beside the run's pack. If that fails, the run
-// counts as unread, and is tried again later.
+// A run that only the archive has is copied from the catalog that the archive keeps beside the run's pack, the object with its
+// events. If that fails, the run counts as unread, and is tried again later.
+//
+// Lists show a summary of each thread: a title and totals. The stored summary of a thread's first ended runs is called its sum.
+// A rebuild does not compute sums. It only collects the threads whose sums the indexer must update afterwards.
 
 const (
 	// fullCatalogBytes is the size at which a catalog gets no more runs.
 	fullCatalogBytes = 8 << 20
 	// maxIndexedBytes limits the memory for the transcript of a run. A run that needs more gets a row without words.
 	maxIndexedBytes = 32 << 20
-	// summedFrom is the first ordinal for which the indexer stores the sum (summary) of a thread. With fewer runs, it is as
-	// fast to read their rows.
+	// summedFrom is the ordinal (position in the thread, from 0) of the first run that makes the indexer store the thread's sum.
+	// With fewer runs, it is as fast to read their rows.
 	summedFrom = 2
 )
 
 // rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that are still valid.
 type rebuild struct {
+	// scan reads rows and events of runs. Its pace is the throttle: pace.step rests when the work has used its share of the CPU.
 	*scan
 	log        *slog.Logger
 	firstPause time.Duration            // before the first retry of runs that cannot be read from the archive
@@ -42,9 +46,9 @@ type rebuild struct {
 	stripped   map[stored.StreamID]bool // runs whose words are dropped
 
 	full bool // the last new slot has no catalog, and has runs that were not checked
-	// threads has the threads of the newly added runs, whose stored summaries (sums) must be continued. The value is true if the
-	// sum must be computed from the beginning: an archived run may have entered it with the summary in its pointer, which an
-	// older version can have computed.
+	// threads has the threads of the newly added runs, whose sums must be continued. The value is true if the sum must be
+	// computed from the beginning. That is so for an archived run: the sum may have been made from the summary in the run's
+	// pointer (its entry that says where it is in the archive), and an older version of runlog can have computed that summary.
 	threads map[event.ThreadID]bool
 }
 
@@ -54,6 +58,7 @@ func (x *Indexer) newRebuild(p *pace) *rebuild {
 
 // update rebuilds a slot if it lacks ended runs, or has many deleted ones. It returns the end of the range that it has checked.
 func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error) {
+	// notes is what this process remembers about the slot. changes rises whenever one of the slot's runs changes.
 	notes, changes := &slot.Notes, slot.Changes()
 	r.fill, r.useArchive = true, !time.Now().Before(notes.retryAt)
 	// retry says that it is time for another attempt at the unread runs.
@@ -61,14 +66,16 @@ func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error
 	if notes.upToDateAt == changes && !retry {
 		return slot.Last, nil
 	}
+	// A slot with a size has a catalog.
 	if slot.Size() > 0 {
-		p, rows, err := r.rowValidity(ctx, slot)
+		validity, rows, err := r.rowValidity(ctx, slot)
 		if err != nil {
 			return slot.Last, err
 		}
-		notes.runs, notes.unread = rows-p.dead+len(p.unindexed), min(notes.unread, p.unindexedEnded)
+		// The slot's runs are those with a valid row, and those without a row (unindexed). A dead row is that of a deleted run.
+		notes.runs, notes.unread = rows-validity.dead+len(validity.unindexed), min(notes.unread, validity.unindexedEnded)
 		// The catalog can stay if only the unread runs lack a row, and at most a quarter of its rows belong to deleted runs.
-		if p.unindexedEnded == notes.unread && !retry && p.dead <= rows/4 {
+		if validity.unindexedEnded == notes.unread && !retry && validity.dead <= rows/4 {
 			notes.upToDateAt = changes
 			return slot.Last, nil
 		}
@@ -80,33 +87,34 @@ func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error
 	return done, err
 }
 
-// erase rebuilds a slot with a catalog if that has deleted runs.
+// erase rebuilds a slot if its catalog has rows of deleted runs. The slot must have a catalog.
 func (r *rebuild) erase(ctx context.Context, slot *indexSlot) error {
-	p, _, err := r.rowValidity(ctx, slot)
-	if err == nil && p.dead > 0 {
+	validity, _, err := r.rowValidity(ctx, slot)
+	if err == nil && validity.dead > 0 {
 		_, err = r.replace(ctx, []*indexSlot{slot})
 	}
 	return err
 }
 
-func (r *rebuild) rowValidity(ctx context.Context, slot *indexSlot) (p *rowValidity, rows int, err error) {
+// rowValidity compares the slot's catalog with the state. rows is the number of all rows in the catalog.
+func (r *rebuild) rowValidity(ctx context.Context, slot *indexSlot) (validity *rowValidity, rows int, err error) {
 	cat, err := r.finder.index.Open(slot)
 	if err != nil {
 		return nil, 0, err
 	}
-	p, err = rowValidityOf(ctx, r.finder.state, slot, cat, r.pace)
-	return p, cat.Len(), err
+	validity, err = rowValidityOf(ctx, r.finder.state, slot, cat, r.pace)
+	return validity, cat.Len(), err
 }
 
 // replace rebuilds neighbouring slots. Of a single slot without a catalog, it takes only the runs for one catalog. It returns
 // the end of the range that it has rebuilt.
 func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, error) {
 	dir, last := r.finder.index, old[len(old)-1].Last
-	blank := len(old) == 1 && old[0].Size() == 0
+	noCatalog := len(old) == 1 && old[0].Size() == 0
 	var slots []*indexSlot
 	done := old[0].After
 	// Build catalogs until the range is covered. A slot without a catalog can have a very long backlog, so it gets only one.
-	for done != last && (len(slots) == 0 || !blank) {
+	for done != last && (len(slots) == 0 || !noCatalog) {
 		slot, err := r.build(ctx, done, last)
 		if err != nil {
 			dir.Remove(slots)
@@ -116,7 +124,7 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 		slots, done = append(slots, slot), slot.Last
 	}
 	// The slot had no catalog, and no run got a row. So the old slot stays, and only takes over the new counts.
-	if first := slots[0]; blank && done == last && first.Size() == 0 {
+	if first := slots[0]; noCatalog && done == last && first.Size() == 0 {
 		current, built := &old[0].Notes, &first.Notes
 		current.runs, current.unread, current.retryAt, current.retryPause = built.runs, built.unread, built.retryAt, built.retryPause
 		return last, nil
@@ -221,6 +229,7 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 	default:
 		err = r.addFromEvents(ctx, b, run)
 	}
+	// Collect the thread for the update of its sum: see the field threads.
 	if err == nil && (head.Ordinal >= summedFrom || pointer != nil) {
 		if r.threads == nil {
 			r.threads = make(map[event.ThreadID]bool)

@@ -14,8 +14,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// What searches and statistics share: the sequence of the runs that a caller may read, and the throttled reading of
-// their events.
+// What searches and statistics share: the sequence of the runs that a caller may read, and the throttled reading of their events.
+//
+// Both scan the runs from the newest to the oldest. A cursor is the stream id (SID) of a run, and a newer run has a higher one.
+// So "after a cursor" means older. A grant is one entry of what a caller may read: a prefix of ids, a thread, or a set of runs.
 
 // readable reports whether a caller may read the run.
 func readable(r read.ListedRun, may *event.Readable) bool {
@@ -25,8 +27,9 @@ func readable(r read.ListedRun, may *event.Readable) bool {
 		})
 }
 
-// untilCursor returns the cursor at which a scan, which goes from the newest run to the oldest, can begin. All runs before that
-// cursor started at until or later, so the scan need not pass them one by one. It is zero if until is nil.
+// untilCursor returns a cursor for a scan that wants only runs which started before until. The runs that the cursor skips all
+// started at until or later, so the scan need not pass them one by one. The zero cursor skips nothing, and is returned if until
+// is nil.
 func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err error) {
 	if until != nil {
 		index := s.FlushedIndex()
@@ -36,10 +39,10 @@ func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err 
 }
 
 // readableRuns returns the runs after a cursor that a caller may read, the newest first. It uses all of the filter
-// except its tool and its times. It has one list for each grant, so the runs of others cost nearly no time.
+// except its tool and its times. It lists the runs of each grant separately, so the runs of other callers cost nearly no time.
 func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
 	var lists []read.RunSequence
-	// add adds the list for one grant: a prefix of ids, a thread, or a set of runs.
+	// add adds the list for one grant.
 	add := func(granted string, thread event.ThreadID, among map[event.RunID]event.Epoch) {
 		lists = append(lists, read.ListRuns(ctx, s, event.RunQuery{
 			GrantedPrefix: granted, Prefix: f.Prefix, ThreadPrefix: f.ThreadPrefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata,
@@ -81,38 +84,40 @@ func mergeRuns(a, b read.RunSequence) read.RunSequence {
 	return func(yield func(read.ListedRun, error) bool) {
 		next, stop := iter.Pull2(b)
 		defer stop()
-		other, otherErr, more := next()
-		for r, err := range a {
-			// Before each run r of a, yield the runs of b that are newer. If b has r too, skip that copy. An error of b is yielded
-			// at once, and ends the sequence.
-			for ; err == nil && more && (otherErr != nil || bytes.Compare(other.SID[:], r.SID[:]) >= 0); other, otherErr, more = next() {
-				if (otherErr != nil || other.SID != r.SID) && (!yield(other, otherErr) || otherErr != nil) {
+		// runB and errB are the next element of b. hasB is false when b has ended.
+		runB, errB, hasB := next()
+		for runA, errA := range a {
+			// Before runA, yield the runs of b that are newer, and so have a higher stream id. An error of b is yielded at once.
+			for ; errA == nil && hasB && (errB != nil || bytes.Compare(runB.SID[:], runA.SID[:]) >= 0); runB, errB, hasB = next() {
+				// Skip b's copy of runA. Yield anything else, and stop if the consumer says so or b has failed.
+				if (errB != nil || runB.SID != runA.SID) && (!yield(runB, errB) || errB != nil) {
 					return
 				}
 			}
-			if !yield(r, err) || err != nil {
+			if !yield(runA, errA) || errA != nil {
 				return
 			}
 		}
 		// The rest of b is older than all runs of a.
-		for more && yield(other, otherErr) {
-			other, otherErr, more = next()
+		for hasB && yield(runB, errB) {
+			runB, errB, hasB = next()
 		}
 	}
 }
 
-// paceBytes is how many bytes of records a scan reads between two steps of its pace, at which the throttle can make it rest.
+// paceBytes is how many bytes of records a scan reads between two calls of pace.step. In that call, the scan rests if it has
+// used its share of the processors.
 const paceBytes = 128 << 10
 
-// feed gives the run's records to apply, beginning at an offset. Step records have their content: projections ignore it, and
-// tallies take only the numbers of tokens from it.
+// feed gives the run's records to apply, beginning at an offset. It includes the content of step records. Projections ignore that
+// content, and the counts for statistics take only the numbers of tokens from it.
 func feed(ctx context.Context, s *state.RunRead, from event.Offset, p *pace, apply func(event.Record)) error {
 	var paceErr error
-	read := 0
+	bytesRead := 0
 	err := s.EachWhole(ctx, from, func(r event.Record) bool {
 		apply(r)
-		if read += len(r.Raw); read >= paceBytes {
-			read, paceErr = 0, p.step(ctx)
+		if bytesRead += len(r.Raw); bytesRead >= paceBytes {
+			bytesRead, paceErr = 0, p.step(ctx)
 		}
 		return paceErr == nil
 	})

@@ -28,7 +28,8 @@ const (
 // Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
 // cache never influences what Apply decides.
 //
-// The fields are interfaces. With the concrete types, each package that imports this one would compile them again.
+// The fields have an interface type, to save compile time. With the concrete generic types, the compiler would generate their
+// code again in each package that imports this one.
 type Cache struct {
 	// Readers use these, too. So they come from lru.New, which adds a lock.
 	names simplelru.LRUCache[event.RunID, stored.NameEntry] // zero: the id is not in use
@@ -37,14 +38,15 @@ type Cache struct {
 	streamNames simplelru.LRUCache[event.StreamName, stored.NameEntry]
 	streams     simplelru.LRUCache[stored.StreamID, *stored.Stream] // never changed after they are added
 	Threads     simplelru.LRUCache[stored.Fingerprint, stored.ThreadHead]
-	positions   simplelru.LRUCache[stored.Place, stored.Placed]
+	positions   simplelru.LRUCache[stored.Place, stored.Placed] // by position in a thread: the run there, or its tombstone
 
 	// Terminals has the last events of ended runs. They never change, so readers add them without the state's lock. A reader
 	// looks here only after it has found the run's head, so the entry of a deleted run does no harm.
 	Terminals *memory.Cache[stored.StreamID, []byte]
 	// InterruptTexts has the JSON of interrupts and of their decisions, which each read of their thread returns.
 	InterruptTexts *memory.Cache[InterruptTextKey, InterruptText]
-	Pending        PendingInterrupts
+	// Pending has the interrupts that have no decision yet.
+	Pending PendingInterrupts
 
 	// Only the goroutine that applies entries uses these. Unlike the others, each of their values is complete: it includes the
 	// changes that are not flushed yet. used has the hashes of the message and call ids that a run has used, and usedIDs is

@@ -26,6 +26,7 @@ func LeaseView(r *stored.Run) event.LeaseView {
 	// The run was created for a claim, so the lessor can offer it to hosts.
 	case r.Offered():
 		v.Offer = event.Offer{Thread: r.Thread, Order: r.ClaimOrder(), Since: r.UpdatedAt, Key: r.LeaseKey(), Dispatch: r.Dispatch}
+		// With KeepWaiting, the run waits for a host without a time limit.
 		if r.Dispatch != nil && r.Dispatch.KeepWaiting {
 			v.TakeoverMs = nil
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Branches is the part of a node's own state that computes branches.
+// Branches is the part of a node's own state that computes branches. A branch is the conversation that leads to a run: the run
+// and the chain of its parents in the thread.
 type Branches interface {
 	// BranchTranscript returns the branch that ends at an offset of a run. The caller must not change it, and calls release
 	// when it has read it.
@@ -31,6 +32,7 @@ func Kind(roster *event.Roster, run *event.Run) projection.Kind {
 // MESSAGES_SNAPSHOT. So Branch uses the shared transcript if it can, and computes the old kind only for such a branch.
 func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
 	branch, release, err = branches.BranchTranscript(ctx, id, at)
+	// Folds has one element, the transcript.
 	if err != nil || kind == projection.KindTranscript || !projection.HasSnapshot(branch.Folds[0]) {
 		return branch, release, err
 	}

@@ -15,11 +15,11 @@ const longPage = 4000
 // scrolling lets a wide table scroll, also with the keyboard.
 var scrolling = strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>")
 
-// colours is the script of a page with code. A highlighter in Go would slow down each start of the binary.
+// colours is the script that highlights code in the browser. A highlighter in Go would slow down each start of the binary.
 const colours = `<script type="module" src="%s../ui/assets/manual/syntax-highlighting.js"></script>`
 
-// Render converts a page to HTML. file is its path in the repository. Its addresses of the web UI's files lack their
-// version.
+// Render converts a page to HTML. file is its path in the repository. The HTML links to files of the web UI, and the caller must
+// still insert the hash of the build into these addresses.
 func Render(file string, source []byte) ([]byte, error) {
 	p, tree := parse(file, source)
 	for _, n := range descendants(tree) {
@@ -46,6 +46,7 @@ func Render(file string, source []byte) ([]byte, error) {
 func contents(p page) string {
 	var b strings.Builder
 	b.WriteString("<nav class=\"contents\" aria-label=\"On this page\"><b>On this page</b><ul>\n")
+	// The first section is the one with the page's title.
 	for _, s := range p.sections[1:] {
 		fmt.Fprintf(&b, "<li data-level=\"%d\"><a href=\"#%s\">%s</a></li>\n", s.level, s.anchor, html.EscapeString(s.heading))
 	}
@@ -59,7 +60,7 @@ var frameHTML string
 //go:embed manual.css
 var style string
 
-// frame has what differs between the pages.
+// frame has the values that fill the placeholders of frame.html, the template of all pages.
 type frame struct {
 	file, title, query     string // plain text
 	contents, main, footer string // HTML

@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 )
 
-// This file checks the machine of a node: the limit of open files, the certificates, the disk and the ports.
+// This file checks the machine of a node: the limit of open files, the certificates, the disk and the ports. Each check adds its
+// findings to a report. The arguments of r.add are the severity, the subject, the command or advice that helps, and the message.
 
 // fewFiles is the number of open files below which readers soon have to wait.
 const fewFiles = 4096
@@ -55,7 +56,7 @@ const (
 )
 
 // Disk checks the disk of a data directory, which need not exist yet: its kind, its free space and the time of a durable
-// write. sync measures this time in a directory.
+// write. marks are the free bytes below which the disk counts as low or full. sync measures the time of a write in a directory.
 func Disk(r *Report, dir string, marks diskspace.Marks, sync func(dir string) (time.Duration, error)) {
 	dir, err := existing(dir)
 	if err != nil {

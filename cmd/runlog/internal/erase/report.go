@@ -13,15 +13,17 @@ import (
 // erasureDeadline is how long deleted content can stay on running nodes and in the archive.
 const erasureDeadline = 24 * time.Hour
 
-// Report is the result of a job. Its JSON is the output of the command.
+// Report is the result of a [Job], which deletes the threads, schedules and streams whose ids have a prefix. Its JSON is the
+// output of the command.
 type Report struct {
 	// Threads is the number of deleted threads.
 	Threads int `json:"threads"`
 	// Schedules is the number of deleted schedules.
 	Schedules int `json:"schedules,omitempty"`
-	// Streams is the number of deleted plain streams, without the pointers that only lead to them.
+	// Streams is the number of deleted plain streams. It omits the small streams that only point to the thread of an interrupt
+	// or run.
 	Streams int `json:"streams,omitempty"`
-	// KeptStreams are the plain streams with the prefix that only [Job.Streams] deletes.
+	// KeptStreams are the plain streams with the prefix that stay, because [Job.Streams] is not set.
 	KeptStreams []event.StreamName `json:"keptStreams,omitempty"`
 	// Erased says that the content has left all nodes and the archive.
 	Erased bool `json:"erased"`
@@ -91,8 +93,8 @@ func (r *Report) addLocations(e *event.Erasure, waited bool) {
 }
 
 // addForks adds the forks that keep deleted runs. A fork is a stream that shares the first events of a run, so these events cannot
-// be erased. before is the same list from before the deletion. A fork in it keeps a run that this job has not deleted, and is only
-// a warning, unless the run's id or the fork's name has the prefix.
+// be erased. before has the forks that kept deleted runs already before this job. Such a fork is only a warning, unless the run's
+// id or the fork's name has the job's prefix.
 func (r *Report) addForks(forks, before []event.KeepingFork, prefix string) {
 	earlier := make(map[event.KeepingFork]bool)
 	for _, f := range before {
