@@ -31,7 +31,7 @@ type Acquisition struct {
 	Steal bool
 	// Agent is only for a run's lease. It must be the name with which the run was created.
 	Agent event.AgentName
-	// Retries is as in [Takeover].
+	// Retries says that the holder can continue the retry of a failed run: see [Takeover].
 	Retries bool
 }
 
@@ -83,6 +83,7 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 			return Lease{}, err
 		}
 		resp, err := c.do(ctx, &call{method: http.MethodPost, path: path, header: header, body: body, repeatable: true})
+		// The server's wait is over, and another holder still has the lease. If a.Wait has time left, ask again after a pause.
 		if errors.Is(err, event.ErrLeaseHeld) && time.Now().Before(deadline) && sleep.For(ctx, 50*time.Millisecond) == nil {
 			continue
 		}
@@ -187,11 +188,11 @@ func (c *leases) takeLease(ctx context.Context, run event.Run, t Takeover) (_ ev
 	if err != nil {
 		return run, nil, err
 	}
-	lease := t.LeaseMs
-	if lease == 0 {
-		lease = defaultLeaseMs
+	leaseMs := t.LeaseMs
+	if leaseMs == 0 {
+		leaseMs = defaultLeaseMs
 	}
 	run.Epoch, run.Tail, run.Open, run.Wait = got.Epoch, got.Tail, got.Open, nil
-	run.Lease = &event.Lease{Holder: t.Holder, LeaseMs: lease, State: event.LeaseStateHeld}
+	run.Lease = &event.Lease{Holder: t.Holder, LeaseMs: leaseMs, State: event.LeaseStateHeld}
 	return run, got.SkippedMs, nil
 }

@@ -3,7 +3,8 @@ package event
 import "fmt"
 
 // The leader moves ended runs to the archive, a bucket, in objects that are called packs. The commands in this file record
-// the archive's setting, its owner, and which run is in which pack.
+// the archive's setting, its owner, and which run is in which pack. The owner token is a text that the leader writes to the
+// archive's folder. If the folder has a token that the cluster does not know, another cluster has written there.
 
 // MaxPackRuns is the maximum number of runs in a pack.
 const MaxPackRuns = 2000
@@ -48,11 +49,11 @@ type SetArchive struct {
 	TakeOver bool
 }
 
-// ClaimArchive adds an owner token to those that the cluster knows. After that, the leader writes it to the archive. The token
-// shows whether another cluster has written to the same folder.
+// ClaimArchive adds an owner token to those that the cluster knows. After that, the leader writes it to the archive.
 type ClaimArchive struct {
 	Token string
-	// Found is the token that is in the archive now, or empty. If the cluster knows it, it is not forgotten.
+	// Found is the token that is in the archive now, or empty. The cluster keeps only its newest tokens, but never drops this
+	// one, because the write of Token can still fail.
 	Found string
 }
 

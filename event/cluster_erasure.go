@@ -8,7 +8,7 @@ type Erasure struct {
 	Nodes []NodeErasure `json:"nodes"`
 	// Archive is nil if the cluster has never used an archive.
 	Archive *ArchiveErasure `json:"archive"`
-	// Forks keep the events of deleted runs, on the nodes and in the archive.
+	// Forks are streams that begin with the events of a deleted run. They keep these events, on the nodes and in the archive.
 	Forks []KeepingFork `json:"forks"`
 }
 

@@ -8,7 +8,7 @@ import (
 
 // This file has the binary encoding of the commands in cluster_members.go.
 
-// encode writes: id; data directory's id; HTTP address; to vote flag.
+// encode writes: id; data directory's id; HTTP address; a flag that says whether the node will become a voter.
 func (c SetMember) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = encoding.AppendBytes(dst, c.DirID)
@@ -29,10 +29,8 @@ func decodeDropMember(w *wireDecoder) Command {
 	return DropMember{w.Text()}
 }
 
-// encode writes one of these kinds:
-//
-//   - RaiseLevel: level uvarint
-//   - RequireLevel: level uvarint
+// encode writes: level uvarint. The command has two kinds with this same layout, RaiseLevel and RequireLevel. The level decides
+// which one it gets: see [RaiseLevel.Kind].
 func (c RaiseLevel) encode(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(c.Level))
 }

@@ -19,7 +19,8 @@ type Dialogue struct {
 	Asked []string
 	// Answers lists the decisions in RUN_STARTED's input.resume.
 	Answers []Answer
-	// Review is set by the node that proposes the decisions, from [LevelConversations] on.
+	// Review is the version of the thread at which the proposing node has checked the decisions. Apply refuses them if that
+	// version is outdated. It is set from [LevelConversations] on.
 	Review Review
 }
 
@@ -70,6 +71,8 @@ func (h *Header) resumeEntries(input gjson.Result) *Dialogue {
 	return &d
 }
 
+// interruptID returns v, the id in element i of a list of interrupts or decisions. If the id is invalid or the list is too long,
+// it records that in h.Flaw, which has the first defect of the event, and returns false.
 func (h *Header) interruptID(i int, v gjson.Result) (string, bool) {
 	switch {
 	case i >= MaxInterrupts:
@@ -97,6 +100,7 @@ func appendDialogue(dst []byte, d *Dialogue) []byte {
 	return dst
 }
 
+// dialogue reads what [appendDialogue] writes. The argument of Count is the smallest size of an element, in bytes.
 func (w *wireDecoder) dialogue() *Dialogue {
 	var d Dialogue
 	for range w.Count(1) {

@@ -50,7 +50,8 @@ type SchedulePlan struct {
 	RetainMs *int64 `json:"retainMs,omitempty"`
 }
 
-// Size returns how much the plan counts in [MaxScheduleBytes]. Apply uses it, so it must stay stable.
+// Size returns how much the plan counts in [MaxScheduleBytes]: its three long fields, and a flat 1024 bytes for all others. Apply
+// uses it, so it must stay stable.
 func (p *SchedulePlan) Size() int { return 1024 + len(p.Cron) + len(p.Input) + len(p.Metadata) }
 
 // SameTimes reports whether two plans have the same expression and zone.
@@ -87,9 +88,9 @@ type Schedule struct {
 	// Next has the next three times, also during a pause.
 	Next      []Time `json:"next"`
 	LastRunID RunID  `json:"lastRunId,omitempty"`
-	// ExpiresAt is when the key that has set the schedule expires, or 0. From then on, the schedule creates no runs.
+	// ExpiresAt is when the access key that has set the schedule expires, or 0. From then on, the schedule creates no runs.
 	ExpiresAt Time `json:"expiresAt,omitempty"`
-	// Skipped is how many times in a row got no run, because the last run was still open or the key had expired.
+	// Skipped counts the consecutive scheduled times that got no run, because the last run was still open or the key had expired.
 	Skipped uint64 `json:"skipped,omitempty"`
 	// Blocked says that the last run, or a retry of it, is open. Until it ends, the next times get no run.
 	Blocked bool `json:"blocked,omitempty"`
@@ -101,7 +102,7 @@ type SchedulePage struct {
 	NextCursor string     `json:"nextCursor,omitempty"`
 }
 
-// ScheduleOwner is the key that has set a schedule. It is zero in an open cluster.
+// ScheduleOwner is the access key that has set a schedule. It is zero in a cluster without access control.
 type ScheduleOwner struct {
 	Key KeyID
 	// Revocable says that Key is no root key. The schedule then ends with it.
@@ -127,7 +128,7 @@ type FireSchedule struct {
 	ID ScheduleID
 	// Version is the index of the last log entry that has changed the schedule.
 	Version uint64
-	Next    Time
+	Next    Time // when the schedule fires the next time
 	// Run is nil if the command only sets Next.
 	Run *CreateRun
 }

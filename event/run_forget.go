@@ -20,8 +20,9 @@ func (e Epoch) InCycle(cycle uint64) Epoch { return Epoch(cycle)*EpochsPerCycle 
 // unless [Retention.ForgetAfterMs] is over.
 type ForgetRun struct{ Run RunID }
 
-// ForgetPlaces is the leader's verdict that [Retention.ForgetAfterMs] is over for the first positions of a thread, whose runs
-// are deleted. With its last position, the thread is forgotten. Apply refuses it (StaleVerdict) if no position can be removed.
+// ForgetPlaces is the leader's verdict that [Retention.ForgetAfterMs] is over for the oldest runs of a thread, which are deleted.
+// A thread numbers its runs in order, and a deleted run keeps its position ("place") there until this command removes it. With
+// its last position, the thread is forgotten. Apply refuses the command (StaleVerdict) if no position can be removed.
 type ForgetPlaces struct {
 	// Thread is the first half of the SHA-256 of the id. The cluster has nothing else of the id of an empty thread.
 	Thread [16]byte
@@ -39,7 +40,7 @@ func (ForgetPlaces) Kind() Kind { return KindForgetPlaces }
 func (c ForgetRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeForgetRun(w *wireDecoder) Command { return ForgetRun{Run: RunID(w.Text())} }
 
-// encode writes: fp of the thread.
+// encode writes: the thread's hash, 16 bytes.
 func (c ForgetPlaces) encode(dst []byte) []byte { return append(dst, c.Thread[:]...) }
 
 func decodeForgetPlaces(w *wireDecoder) Command {

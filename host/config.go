@@ -21,7 +21,7 @@ const (
 	Fail     Interrupted = "fail"     // the run ends with an error
 )
 
-// Config configures a host.
+// Config configures a host. A session is one conversation with the agent: in runlog it is a thread, and each prompt is a run.
 type Config struct {
 	// Client talks to the cluster. Its RetryFor should outlast an election.
 	Client *client.Client
@@ -83,6 +83,7 @@ func checkName(of, name string) error {
 	return nil
 }
 
+// complete checks the configuration, and fills in the defaults.
 func (c *Config) complete() error {
 	if c.Client == nil || c.Name == "" || len(c.Command) == 0 && c.Launch == nil {
 		return errors.New("host: a client, a name and a command are required")

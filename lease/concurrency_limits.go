@@ -2,6 +2,14 @@ package lease
 
 import "github.com/runlog/runlog/event"
 
+// This file keeps ready runs away from claims while their concurrency limit is full. It uses these words:
+//
+//   - An [offer] is a run that claims can get, now or after its present host.
+//   - A run is promised if the leader has picked it for a claim, and the command that acquires it is not applied yet.
+//   - A run's takeover window is how long it waits for a host before it ends. It is paused while the run's limit is full. A run
+//     whose window runs out during such a [windowPause] is "parked" there, instead of ending.
+//   - "Place", in names of package event, is an older word for a slot.
+
 // limit is a concurrency limit that the runs with one key share. Each run names the maximum that applies to it.
 type limit struct {
 	usedSlots int                                 // the runs that have a slot, or are promised one
@@ -19,19 +27,21 @@ type cohort struct {
 	max         int
 	runs        *node
 	listed      bool // it is in the tree of its tenant
-	windowPause      // lasts while the limit is full
+	windowPause      // pauses the takeover windows of its runs while the limit is full
 }
 
 func (c *cohort) full() bool { return c.limit.usedSlots >= c.max }
 
 func (o *offer) limitKey() event.LimitKey { return o.dispatch.Limit.In(o.thread()) }
 
-// needsSlot reports whether the run must get a slot in a limit before it gets a host.
+// needsSlot reports whether the run must get a slot in a limit before it gets a host. It need not if its lease (o.item.state) is
+// held, or has expired while the run had a slot.
 func (o *offer) needsSlot() bool {
 	return o.dispatch.Limited() && !o.dispatch.PlacedWith(o.item.state)
 }
 
-// hasSlot reports whether the run counts in a limit.
+// hasSlot reports whether the run counts in a limit. A run with a lease does not count while it has yielded its slot, for example
+// because it only waits for its children.
 func (o *offer) hasSlot() bool {
 	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
 }
@@ -114,7 +124,9 @@ func (rr *readyRuns) review(key event.LimitKey) {
 // reviewCohort puts a cohort into the tree of its tenant if it has runs and a free slot. If the limit is full, it removes the
 // cohort from there, and pauses the windows of its runs.
 func (rr *readyRuns) reviewCohort(c *cohort) {
-	rr.windowPauses.set(&c.windowPause, c.full() && c.runs != nil, 0) // a promised run can still be parked at an empty cohort
+	// The pause ends at once (0) if the limit has a free slot. It also ends if the cohort is empty, because a promised run has
+	// left the cohort, but can still be parked at its pause.
+	rr.windowPauses.set(&c.windowPause, c.full() && c.runs != nil, 0)
 	if c.full() {
 		rr.unlistCohort(c)
 	} else if !c.listed && c.runs != nil {

@@ -8,26 +8,31 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file has the tree that orders the ready runs ([node]), and the iterator over it ([walk]).
+// This file has the tree that orders the ready runs ([node]), and the iterator over it ([walk]). It uses these words:
+//
+//   - A cohort is a group of ready runs that need a slot in the same concurrency limit (concurrency_limits.go).
+//   - A suspect is a run whose host has died, perhaps because of it. To find out, the leader "separates" suspects: it gives
+//     each host only few of them at once (crash_loop.go).
+//   - The reach of a claim says which runs it can get. Here only its threads matter: one thread, or all with a prefix.
 
 // rank is the position of a run or a tenant in the order in which claims get them. The lowest comes first. The fields are
 // compared from top to bottom.
 type rank struct {
 	class  class
-	weight int32  // of a run: minus its priority. Of a tenant: its runs on hosts. Among separated suspects, always 0
-	served int64  // only of a tenant: see [turns]
+	weight int32  // of a run: minus its priority. Of a tenant: its runs on hosts. Always 0 for a run that is not ordinary
+	served int64  // only of a tenant: when it last got a run, so that tenants take turns. See [turns]
 	order  uint64 // the oldest run has the lowest
 }
 
-// class puts the suspects that are being separated (crash_loop.go) before all other runs. Otherwise an older run that crashes
-// its host after each step would always come first. Its step has cleared its suspicion, so its crashes would count against the
-// other runs.
+// class puts the suspects that are being separated before all other runs. Suppose that a run crashes its host after each step.
+// The finished step counts as progress, so the run is no longer a suspect. If it is the oldest run, it would always get a host
+// first, and its crashes would count against the other runs.
 type class uint8
 
 const (
-	struck    class = iota // a death has counted against it. It needs only one more probe, or ends soon
-	separated              // its host may have only few suspects
-	ordinary
+	struck    class = iota // a suspect that was the likeliest cause of a death. It is soon cleared, or ends
+	separated              // any other suspect that is being separated
+	ordinary               // all other runs
 )
 
 func (r rank) compare(other rank) int {
@@ -194,9 +199,11 @@ func (w *walk) next() walkPart {
 	for w.Len() > 0 {
 		p := heap.Pop(w).(walkPart)
 		switch c, isCohort := p.of.(*cohort); {
+		// Drop a part of a cohort whose limit has no free slot.
 		case p.in != nil && p.in.full():
 		case !p.rootOnly:
 			w.open(p)
+		// The node stands for a cohort, so go on in the cohort's own tree.
 		case isCohort:
 			w.add(walkPart{reach: p.reach, in: c}, c.runs)
 		default:
@@ -210,6 +217,7 @@ func (w *walk) next() walkPart {
 func (w *walk) open(p walkPart) {
 	wanted := p.reach.Threads
 	w.add(p, p.left)
+	// The root's name sorts after all names within the reach. So do the names in its right subtree, and both are dropped.
 	if p.name > wanted && (p.reach.OneThread || !strings.HasPrefix(p.name, wanted)) {
 		return
 	}

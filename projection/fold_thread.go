@@ -11,8 +11,8 @@ type ThreadFold struct {
 	// Missing is the run at which a chain of parents stopped, because it is not a run of the thread, or was deleted. It
 	// is empty if the chain is complete, and for a whole thread.
 	Missing event.RunID
-	// Queued is the [ThreadRun.Number] of the oldest run that is still queued before the head of a branch, or 0. Its
-	// messages can later appear between those of Runs.
+	// Queued is for the fold of a branch, which is the conversation that ends with a given run. It is the [ThreadRun.Number] of
+	// the oldest run that is still queued before that run, or 0. Its messages can later appear between those of Runs.
 	Queued uint64
 }
 
@@ -32,6 +32,8 @@ type ThreadRun struct {
 // not changed, because no event can continue it. In the tool history, each call then names the run that made it and the
 // run that gave its result.
 func BeginRun(f Fold, run event.RunID) {
+	// Each fold drops what it has for the streaming of the previous run, such as the message that a chunk without an id would
+	// continue. f.ids gives unique ids to messages and calls: see [NumberRun].
 	switch f := f.(type) {
 	case *transcriptFold:
 		f.chunks = chunkStreams{}
@@ -49,9 +51,9 @@ func BeginRun(f Fold, run event.RunID) {
 	}
 }
 
-// NumberRun tells a fold that the next run has this number in its thread, counted from 1. The number is part of the
-// unique ids for repeated ids. So a call keeps its id when earlier runs are purged. Without NumberRun, runs are counted
-// from the first one that the fold processes.
+// NumberRun tells a fold that the next run has this number in its thread, counted from 1. If a run uses the id of an earlier
+// message or call again, the fold gives that use a unique id, which contains the run's number. With NumberRun, that id stays
+// the same when earlier runs are purged. Without it, runs are counted from the first one that the fold processes.
 func NumberRun(f Fold, number uint64) {
 	switch f := f.(type) {
 	case *transcriptFold:

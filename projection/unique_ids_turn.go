@@ -17,12 +17,12 @@ type turnIDs struct {
 	userMessage string // the unique id of the user message that begins the turn, or "" until an input or a snapshot has it
 	userContent uint64 // a hash of its content, because a snapshot can give it another id
 
-	// These count tool calls, by the id that the producer has given them.
-	streamed  map[string]int // the calls that the run's events have begun
-	listed    map[string]int // the further calls of the turn, which only snapshots have had
-	continued map[string]int // 1 if the run's events have started a call again that was still waiting for its result
+	// These count tool calls, by the id that the model or framework has given them. Several calls can have the same id.
+	streamed  map[string]int // the calls that the run's own events have begun
+	listed    map[string]int // the other calls of the turn: snapshots have listed them, but no event of the run has begun them
+	continued map[string]int // 1 if an event of the run was taken to continue a call that the run had not begun
 
-	completed map[uint64]bool // the run's calls, hashed, whose results are in its newest snapshot
+	completed map[uint64]bool // has the hashed unique id of each call of the run whose result is in the newest snapshot
 }
 
 // callCount returns how many calls with an id the turn is known to have.
@@ -33,6 +33,7 @@ func (t *turnIDs) beginAt(m listedMessage) {
 	t.userMessage, t.userContent = m.uniqueID, m.contentHash()
 }
 
+// contentHash returns a hash of the message's content. A JSON string is decoded first, so that its escapes make no difference.
 func (m listedMessage) contentHash() uint64 {
 	content := scan.Member(m.raw, "content")
 	if scan.IsString(content) {
@@ -55,6 +56,7 @@ func (t *turnIDs) find(list []listedMessage) int {
 	if at, found := t.findUserMessage(list); found {
 		return at
 	}
+	// The snapshot lacks the known user message, or none is known. So the counts from earlier snapshots may be of another turn.
 	clear(t.listed)
 	at, found := lastUserMessageBeforeRun(list)
 	if found {
@@ -110,8 +112,11 @@ func countTurnCalls(list []listedMessage, beginning int) map[string]int {
 	return counts
 }
 
-// recordTurnCalls records how many calls with an id the turn has in a snapshot; see [countTurnCalls]. A START event may have seemed
-// to continue an older call. If the turn has a further call with its id, that event has begun a new call, and wasNew is true.
+// recordTurnCalls records that a snapshot has inTurn calls with an id in the current turn; see [countTurnCalls].
+//
+// It also corrects a guess. Suppose that an older call "a" still waits for its result, and the run sends TOOL_CALL_START for "a".
+// That event is taken to continue the older call. If a snapshot then shows more calls "a" in this turn than are known, the event
+// has in fact begun a new call, and wasNew is true.
 func (t *turnIDs) recordTurnCalls(id string, inTurn int) (wasNew bool) {
 	wasNew = t.continued[id] > 0 && inTurn > t.callCount(id)
 	if wasNew {

@@ -18,6 +18,8 @@ import (
 type assigner struct {
 	lessor *lessor
 	state  interface {
+		// Applied is the index of the last applied entry, and KeysChanged that of the last change of an access key. Roster has
+		// the cluster's level.
 		Applied() uint64
 		KeysChanged() uint64
 		Roster() *event.Roster
@@ -38,7 +40,7 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 	}
 	err = a.await(ctx, w, changed, args.Wait)
 	// The wait is over. Take the claim out of the queue, and collect its picks.
-	serves := l.withClaims(lt, func(cs *lease.Claims) {
+	stillLeads := l.withClaims(lt, func(cs *lease.Claims) {
 		picked = Picked{Picks: cs.Leave(w), Expired: w.Expired(), Index: a.state.Applied()}
 	})
 	// An assignment comes first, because its entry may have given leases to the host already. If that entry has acquired no
@@ -53,7 +55,7 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 		}
 	}
 	switch {
-	case !serves:
+	case !stillLeads:
 		// The leader term is over. The caller asks the next leader.
 		return Picked{}, errors.Join(err, errNotReady)
 	case len(picked.Picks) > 0:
@@ -61,6 +63,7 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 		return picked, nil
 	case err == nil:
 		// The claim has got nothing. That is right only if no newer leader has created a run, so a majority must confirm this one.
+		// Unlike the quick check for reads, the thorough one also notices a leader whose disk hangs.
 		_, err = l.quorumCheck.thorough.await(ctx)
 	}
 	return picked, err
@@ -70,13 +73,13 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c event.Claim) (w *lease.Waiter, err error) {
 	for w == nil {
 		var earlier *assignment
-		serves := a.lessor.withClaims(lt, func(cs *lease.Claims) {
+		stillLeads := a.lessor.withClaims(lt, func(cs *lease.Claims) {
 			earlier = a.inFlight[c.Key]
 			if earlier == nil {
 				w = cs.Enter(c)
 			}
 		})
-		if !serves {
+		if !stillLeads {
 			return nil, errNotReady
 		}
 		if w == nil && !a.awaitOutcome(ctx, earlier) {

@@ -85,7 +85,7 @@ func (s *splitBrain) checkListed(ctx context.Context) {
 	}
 }
 
-// check fails during a conflict.
+// check returns the node's readiness check "cluster", which fails during a conflict.
 func (s *splitBrain) check() Check {
 	if err := s.err(); err != nil {
 		return Check{"cluster", false, err.Error()}
@@ -116,16 +116,16 @@ func wasAlwaysAlone(n *Node) (bool, error) {
 	if datadir.Alone(n.cfg.Dir) {
 		return true, nil
 	}
-	after := uint64(1) // the first configuration
-	// Search for a later configuration: first in the newest snapshot, and then in the entries after it.
+	// Search for a configuration after the first one: in the newest snapshot, and then in the log entries after that snapshot.
+	checkedThrough := uint64(1) // no entry up to this index is such a configuration
 	newest, err := n.snapshots.Newest()
-	if err != nil || newest != nil && newest.ConfigurationIndex > after {
+	if err != nil || newest != nil && newest.ConfigurationIndex > checkedThrough {
 		return false, err
 	}
 	if newest != nil {
-		after = newest.Index
+		checkedThrough = newest.Index
 	}
-	for index := n.raft.LastIndex(); index > after; index-- {
+	for index := n.raft.LastIndex(); index > checkedThrough; index-- {
 		var l raft.Log
 		if err := n.guard.GetLog(index, &l); err != nil || l.Type == raft.LogConfiguration {
 			return false, err

@@ -83,8 +83,8 @@ func (c *committer) admitAppends(appends ...*event.Append) (size int, err error)
 	return size, err
 }
 
-// startDeadline returns a timer that ends after leaderWait. Timers are used again: a new one for each proposal would cost about
-// 1 % of the leader's processor time.
+// startDeadline returns a timer that ends after leaderWait, which is Config.HoldFor. Timers are used again: a new one for each
+// proposal would cost about 1 % of the leader's processor time.
 func (c *committer) startDeadline() *time.Timer {
 	t, ok := c.deadlines.Get().(*time.Timer)
 	if !ok {
@@ -130,8 +130,8 @@ func WithPermit(ctx context.Context, p Permit) context.Context {
 	return context.WithValue(ctx, Resent{}, p)
 }
 
-// Resent is the key of the permit in a context. Use [WithPermit] to set it. A func(context.Context) error also counts as a
-// permit. Any other value forbids the write.
+// Resent is the context key of the [Permit], which is checked before a proposal is re-sent. Use [WithPermit] to set it. A
+// func(context.Context) error also counts as a permit. Any other value forbids the write.
 type Resent struct{}
 
 var errBadPermit = errors.New("the proposal was not sent, because its permit cannot be checked")
@@ -238,8 +238,8 @@ func rejectedForNow(err error) bool {
 	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoSpace) || errors.Is(err, ErrUpgrading) || errors.As(err, new(*RivalError))
 }
 
-// wait waits for a change of leadership, but only for a short time, because a node learns late that another one is
-// ready.
+// wait pauses before the next attempt: until the leadership changes, but at most for retryEvery. The limit is needed because a
+// new leader can become ready for writes before this node learns of that.
 func (p *proposal) wait(ctx context.Context, changed <-chan struct{}) error {
 	if !p.waited {
 		p.waited = true
@@ -262,8 +262,8 @@ func (p *proposal) wait(ctx context.Context, changed <-chan struct{}) error {
 }
 
 // leave stops waiting for a queued command. If its group was sent already, the outcome is unknown.
-func (p *proposal) leave(t queuedCommand, cause error) error {
-	if !p.committer.queue.withdraw(t) && p.unknownOutcome == nil {
+func (p *proposal) leave(queued queuedCommand, cause error) error {
+	if !p.committer.queue.withdraw(queued) && p.unknownOutcome == nil {
 		p.unknownOutcome = errNoResponse
 	}
 	return p.giveUp(cause)

@@ -43,20 +43,20 @@ func (c *committer) forward(g *group) {
 	}
 	g.outcomes = make([]outcome, len(g.commands))
 	defer close(g.done)
-	// at[k] is the position in the group of commands[k].
-	commands, at := g.localCommands(c.level())
+	// Only some of the group's commands are forwarded. positions[k] is the index of commands[k] in the group.
+	commands, positions := g.localCommands(c.level())
 	if len(commands) == 0 {
 		return
 	}
 	c.metrics.forwarded.Add(float64(len(commands)))
 	var reply ForwardReply
 	if err := c.callLeader(leader, "Forward", &ForwardArgs{commands}, &reply); err != nil {
-		for _, i := range at {
+		for _, i := range positions {
 			g.outcomes[i].err = forwardError(err)
 		}
 		return
 	}
-	for k, i := range at {
+	for k, i := range positions {
 		if k < len(reply.Answers) {
 			g.outcomes[i] = decodeOutcome(reply.Answers[k])
 		} else {
@@ -72,7 +72,7 @@ func (c *committer) forward(g *group) {
 //   - a command from another node, which retries it itself, and a withdrawn one, which is nil;
 //   - a command above the cluster's level, the version of the rules that all members support. An older leader would accept a
 //     kind that it does not know, and every node of that version would stop at the entry.
-func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
+func (g *group) localCommands(level event.Level) (commands [][]byte, positions []int) {
 	for i, c := range g.commands {
 		switch {
 		case g.fromPeer[i] || c == nil:
@@ -80,10 +80,10 @@ func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
 		case exceeds(c, level):
 			g.outcomes[i].err = ErrUpgrading
 		default:
-			commands, at = append(commands, c), append(at, i)
+			commands, positions = append(commands, c), append(positions, i)
 		}
 	}
-	return commands, at
+	return commands, positions
 }
 
 // forwardError turns the error of a call into an outcome: certainly not appended, or unknown.
@@ -96,8 +96,8 @@ func forwardError(err error) error {
 	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 }
 
-// callLeader calls the leader. It stops waiting after HoldFor, or an election timeout after another node became the
-// leader. Then the connection is closed, and the caller must not read reply, because it may still change.
+// callLeader calls the leader. It stops waiting after leaderWait (Config.HoldFor), or an election timeout after another node
+// became the leader. Then the connection is closed, and the caller must not read reply, because it may still change.
 func (c *committer) callLeader(leader raft.ServerAddress, method string, args, reply any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), c.leaderWait)
 	defer cancel()
@@ -136,8 +136,8 @@ func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) erro
 	}
 }
 
-// accept commits the commands of another node on this node, the leader, and returns their outcomes. It does not keep
-// them until there is a leader: the other node does that.
+// accept commits the commands of another node on this node, the leader, and returns their outcomes. If this node no longer
+// leads, the commands do not wait here for the next leader: the node that has sent them retries them.
 func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 	bytes := 0
 	for _, command := range commands {

@@ -19,7 +19,7 @@ type cluster struct {
 	secure  *bool // whether the cluster is secure, which backups record. nil: unknown
 }
 
-// AddNode adds a node to the cluster, unless it sees another archive.
+// AddNode adds a node to the cluster. It fails if the cluster needs its archive, and the new node does not see that bucket.
 func (c cluster) AddNode(ctx context.Context, n gateway.NewNode) error {
 	if err := c.archive.Admit(ctx, n.ID, n.Raft); err != nil {
 		return err

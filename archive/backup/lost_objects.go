@@ -44,39 +44,39 @@ type surveyResult struct {
 
 // survey lists the whole backup and updates the progress. The caller holds basesLock.
 func (s *Shipper) survey(ctx context.Context) (listing, error) {
-	f := s.progress.beginSurvey()
+	result := s.progress.beginSurvey()
 	var err error
-	if f.listing, err = list(ctx, s.cfg.Store); err != nil {
-		return f.listing, err
+	if result.listing, err = list(ctx, s.cfg.Store); err != nil {
+		return result.listing, err
 	}
-	if n := len(f.bases); n > 0 {
-		if err := s.findReach(ctx, &f, f.bases[n-1]); err != nil {
-			return f.listing, err
+	if n := len(result.bases); n > 0 {
+		if err := s.findReach(ctx, &result, result.bases[n-1]); err != nil {
+			return result.listing, err
 		}
 	}
 	// An unmounted directory also gives an empty listing. So believe the listing only if the store still shows the cluster's folder.
 	if err := s.cfg.CheckFolder(ctx); err != nil {
-		return f.listing, err
+		return result.listing, err
 	}
 	// Compare the status before and after the survey, so that a gap is logged only once.
 	_, alreadyLost := errors.AsType[lostEntries](s.Status().Err)
-	s.progress.recordSurvey(f)
+	s.progress.recordSurvey(result)
 	if lost, found := errors.AsType[lostEntries](s.Status().Err); found && !alreadyLost {
 		s.cfg.Logger.Error("the continuous backup has a gap", "error", lost)
 	}
-	return f.listing, nil
+	return result.listing, nil
 }
 
-// findReach sets f.reach, f.end and f.baseAt: how far a restore from the newest base gets. It leaves them zero if that base
-// cannot be used.
-func (s *Shipper) findReach(ctx context.Context, f *surveyResult, newest baseName) error {
-	base := f.object(newest.key(), newest.index)
+// findReach sets reach, end and baseAt of result: how far a restore from the newest base gets. It leaves them zero if that
+// base cannot be used.
+func (s *Shipper) findReach(ctx context.Context, result *surveyResult, newest baseName) error {
+	base := result.object(newest.key(), newest.index)
 	if s.progress.changed(base) {
 		// The base no longer has the size with which it was written or first listed.
 		return nil
 	}
 	// Read the header of each base only once, because the request for it can make the server send much more of the base.
-	// A LogTime of 0 is the result for a base that is missing or damaged.
+	// s.readBase is the base whose header was read last. A LogTime of 0 means that the base is missing or damaged.
 	if base != s.readBase {
 		info, err := baseInfo(ctx, s.cfg.Store, newest)
 		if err != nil || info.LogTime == 0 {
@@ -85,14 +85,14 @@ func (s *Shipper) findReach(ctx context.Context, f *surveyResult, newest baseNam
 		s.readBase, s.readBaseAt = base, event.Time(info.LogTime)
 	}
 	// A log object counts as lost if it has no entries after its header, or if its size has changed.
-	intact := listing{logs: slices.DeleteFunc(slices.Clone(f.logs), func(l logName) bool {
-		o := f.object(l.key(), l.last)
+	intact := listing{logs: slices.DeleteFunc(slices.Clone(result.logs), func(l logName) bool {
+		o := result.object(l.key(), l.last)
 		return o.size <= int64(logHeaderBytes) || s.progress.changed(o)
 	})}
-	f.baseAt, f.reach, f.end = s.readBaseAt, intact.reach(newest.index), base
+	result.baseAt, result.reach, result.end = s.readBaseAt, intact.reach(newest.index), base
 	for _, l := range intact.logs {
-		if l.last == f.reach && l.last > newest.index {
-			f.end = f.object(l.key(), l.last)
+		if l.last == result.reach && l.last > newest.index {
+			result.end = result.object(l.key(), l.last)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ type Status struct {
 	Listed bool
 	// BackedUpIndex is the last entry that a restore would include.
 	BackedUpIndex uint64
-	// Lag is the age of the oldest applied entry that a restore would not include. It counts at most from [New].
+	// Lag is the age of the oldest applied entry that a restore would not include, but at most the time since the call of [New].
 	// If there is such an entry, Lag is at least 1 ms. So a script can wait for 0.
 	Lag time.Duration
 	// BaseIndex and BaseAt are the index and the log time of the newest base. 0: there is none.
@@ -24,8 +24,9 @@ type Status struct {
 	BaseAt    event.Time
 	// Settled is true if the two newest bases both contain the present state. Then a new base would change nothing.
 	Settled bool
-	// Erased is an index. No base and no log object contains what was deleted up to this entry, or needs a pack that
-	// the state forgot up to this entry.
+	// Erased is the log index up to which deletions have reached the backup. If an entry up to there has deleted content, no
+	// base and no log object has that content any more. If it has removed a pack (an object with archived runs) from the state,
+	// no base and no log object needs that pack.
 	Erased uint64
 	// Err is the reason why the last log object or the last base that Run needed was not written. It matches
 	// [event.ErrArchiveDamaged] while the backup lacks entries that it once had.
@@ -172,7 +173,8 @@ func (p *progress) recordLog(o object, newestAt time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.shipped, p.shippedAt, p.sizes[o.key] = o.last, newestAt, o.size
-	if o.last > p.end.last { // otherwise the end is a base, which stays longer
+	// Otherwise the end is a base that includes o's entries. It remains the end, because it stays in the bucket longer than o.
+	if o.last > p.end.last {
 		p.end = o
 	}
 	p.caughtUp(applied)
@@ -218,28 +220,29 @@ func (p *progress) beginSurvey() surveyResult {
 }
 
 // recordSurvey replaces what is known about the bucket with the result of a survey. Uploads continue while a survey runs, so its
-// listing can lack the log objects from the entry f.next on. What is known about these objects is kept.
-func (p *progress) recordSurvey(f surveyResult) {
+// listing can lack the log objects from the entry survey.next on. What is known about these objects is kept.
+func (p *progress) recordSurvey(survey surveyResult) {
 	applied, _ := p.state.StateHash()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.listed, p.bases, p.baseAt = true, f.bases, f.baseAt
-	// The bucket has nothing from before f.start(). But the entries from f.next on may still arrive, with deleted text in them.
-	p.erased = min(f.start(), f.next-1)
-	p.from, p.reach = max(p.from, f.next), f.reach
+	p.listed, p.bases, p.baseAt = true, survey.bases, survey.baseAt
+	// The oldest listed object begins at survey.start(), so what was deleted up to there is gone. But log objects with the
+	// entries from survey.next on may still arrive, and can have text that a later entry has deleted.
+	p.erased = min(survey.start(), survey.next-1)
+	p.from, p.reach = max(p.from, survey.next), survey.reach
 	// An upload has found a loss during the survey. The listing can be older than that loss, so its reach is not believed.
-	if p.losses != f.losses {
+	if p.losses != survey.losses {
 		p.reach = 0
 	}
 	// Take the end from the listing, unless an upload during the survey has gone further.
-	if p.shipped < f.next || f.end.last >= p.end.last {
-		p.end = f.end
+	if p.shipped < survey.next || survey.end.last >= p.end.last {
+		p.end = survey.end
 	}
 	// An object keeps the size that was known first, so that [progress.changed] notices another size. Objects that the listing
-	// lacks are forgotten, except those that were uploaded during the survey. Their keys sort after the key `written`.
-	sizes, written := maps.Clone(f.sizes), logName{first: f.next}.key()
+	// lacks are forgotten, except those that were uploaded during the survey. Their keys sort after uploadsAfter.
+	sizes, uploadsAfter := maps.Clone(survey.sizes), logName{first: survey.next}.key()
 	for key, size := range p.sizes {
-		if _, listed := sizes[key]; listed || key > written {
+		if _, listed := sizes[key]; listed || key > uploadsAfter {
 			sizes[key] = size
 		}
 	}

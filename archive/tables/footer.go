@@ -10,8 +10,9 @@ import (
 // maxBoundBytes limits the minimum and the maximum of a column in the footer. The longest id fits.
 const maxBoundBytes = 256
 
-// withoutLongBounds removes long minimums and maximums from the footer of a file. They are not true bounds,
-// because [shortBoundsPage] has cut them. Whole values would be too large, because every query reads all footers.
+// withoutLongBounds removes long minimums and maximums of columns from the footer of a Parquet file. To save work, the writer
+// got only the beginning of long texts ([shortBoundsPage]), so these values are not true bounds, and a query must not use them to
+// skip rows. Whole values would be too large, because every query reads all footers.
 func withoutLongBounds(file []byte) ([]byte, error) {
 	const magic = "PAR1" // a file ends with the footer, its length in four bytes, and this text
 	end := len(file) - 4 - len(magic)

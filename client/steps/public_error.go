@@ -32,7 +32,7 @@ type publicText struct {
 	Message string `json:"message"`
 }
 
-// publicField is the name of cause.Public in JSON.
+// publicField is the JSON field that has the [publicText] in the stored form of an error, which is a [cause].
 const publicField = "public"
 
 // publicIn returns the first public error in tree, or nil. tree has an error and all that it wraps, the outermost first.

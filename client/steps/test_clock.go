@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// testClock moves the clocks of a host's runs when a test moves the time of a temporary node. Such a move is a skip. With
-// other nodes it does nothing.
+// testClock moves the clocks of a host's runs when a test moves the time of a temporary node. Such a move is a skip, for example
+// over a sleep of eight hours. With other nodes it does nothing. An [execution] is the host's work on one run.
 type testClock struct {
 	client     *client.Client
 	goroutines *sync.WaitGroup
@@ -23,19 +23,21 @@ type testClock struct {
 	stop  context.CancelFunc // ends follow
 }
 
-// followSkips lets the clock of a run follow the skips. p is nil, unless h comes from a claim. The caller must call the result.
-func (x *execution) followSkips(h *client.Handle, p *slot) (end func()) {
-	total, ok := h.SkippedMs()
+// followSkips lets the clock of a run follow the skips. claimSlot is the run's slot in the host that has claimed it, or nil if
+// the run was not claimed. All claimed runs of a host share one testClock. The caller must call the result.
+func (x *execution) followSkips(h *client.Handle, claimSlot *slot) (end func()) {
+	total, ok := h.SkippedMs() // ok is false unless the node is temporary
 	if !ok {
 		return func() {}
 	}
 	x.clock.skipped = new(atomic.Int64)
-	if p != nil {
+	if claimSlot != nil {
 		// The claim has told the cluster's time, which includes the skips so far. The run's clock adds only later ones.
 		x.clock.skippedBefore = total
-		return p.testClock.join(x)
+		return claimSlot.testClock.join(x)
 	}
-	// Without a claim, the records do not relate their times to the log. So the clock of each host includes all skips.
+	// Without a claim, the host does not know the cluster's time, and its step records have only times of its own clock. These
+	// must fit the times of the run's other hosts, so each host's clock includes all skips.
 	return (&testClock{client: h.Client(), goroutines: &x.goroutines, total: total}).join(x)
 }
 
@@ -59,10 +61,12 @@ func (s *testClock) join(x *execution) (leave func()) {
 	}
 }
 
-// follow polls the node for skips until ctx ends. Each request tells the node which runs only wait.
+// follow polls the node for skips until ctx ends. Each request tells the node which runs only wait, because the node holds a skip
+// back while other runs still work.
 func (s *testClock) follow(ctx context.Context) {
 	for latest := (client.Skips{}); ctx.Err() == nil; {
 		var err error
+		// First apply the skips of the last response, and then wait for the response that comes after it (its Round).
 		latest, err = s.client.AwaitSkips(ctx, latest.Round, s.advance(latest.SkippedMs))
 		if err != nil && (!isTransient(err) || sleep.For(ctx, retryPause) != nil) {
 			return
@@ -95,11 +99,12 @@ func (x *execution) skipTo(total int64) {
 // idleState reports whether nothing happens in the run until one of its waits is over. It returns what they wait for, and the
 // earliest of their times.
 func (x *execution) idleState() (awaited client.Awaited, until event.Time, ok bool) {
-	a, now := x.openSteps, x.clock.now()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	awaited, until = a.parked.awaited()
-	// All open steps wait, no wait is over, and the agent has had a moment to call further steps.
-	ok = len(a.parked) > 0 && a.onlyWaits() && a.parked.firstOver(now) == nil && time.Since(a.last) >= settleFor
+	open, now := x.openSteps, x.clock.now()
+	open.mu.Lock()
+	defer open.mu.Unlock()
+	awaited, until = open.parked.awaited() // parked has the steps that wait
+	// All open steps wait, no wait is over, and the agent has had a moment to call further steps. A run whose work has stopped
+	// does not count as idle.
+	ok = len(open.parked) > 0 && open.onlyWaits() && open.parked.firstOver(now) == nil && time.Since(open.last) >= settleFor
 	return awaited, until, ok && x.writer.stopped() == nil
 }

@@ -37,7 +37,7 @@ func countEnded(ctx context.Context, cl *client.Client, cutoff event.Time) strin
 	var seen, due uint64
 	// The query selects runs by their start. A run that has ended before the cutoff has also started before it.
 	for r, err := range cl.RunsWith(ctx, event.RunQuery{Until: &cutoff, Ascending: true, Limit: event.MaxRunLimit}, cli.Latest) {
-		if err != nil { // a key may operate without reading
+		if err != nil { // an access key can have the right to set the retention, but not to read runs
 			return cli.OneLine(fmt.Sprintf("their number is unknown (%v)", err))
 		}
 		if r.EndedAt != nil && *r.EndedAt <= cutoff && r.RetainMs == nil {

@@ -15,10 +15,10 @@ type Prefixes struct {
 	key  []byte // the last key that EachKey has seen
 }
 
-// NewPrefixes returns a lister for the keys that begin with kind. txn must be read-only.
-func NewPrefixes(txn *badger.Txn, kind byte) *Prefixes {
+// NewPrefixes returns a lister for the keys that begin with firstByte. txn must be read-only.
+func NewPrefixes(txn *badger.Txn, firstByte byte) *Prefixes {
 	// Without AllVersions, each step would read all removed keys up to the next existing one, far beyond the prefix.
-	return &Prefixes{it: txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kind}, AllVersions: true})}
+	return &Prefixes{it: txn.NewIterator(badger.IteratorOptions{Prefix: []byte{firstByte}, AllVersions: true})}
 }
 
 // Close ends the use of p.
@@ -34,6 +34,7 @@ func (p *Prefixes) EachKey(prefix []byte, f func(*badger.Item) bool) {
 		if bytes.Equal(item.Key(), p.key) {
 			continue
 		}
+		// Remember the key, also a removed one, so that its older versions are skipped.
 		if p.key = item.KeyCopy(p.key); !item.IsDeletedOrExpired() && !f(item) {
 			return
 		}

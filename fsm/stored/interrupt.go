@@ -27,15 +27,22 @@ type Interrupt struct {
 	Answerer event.RunID // while it is not pending
 	Answered StreamID    // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
 	AnswerAt event.Offset
-	// Stays is set if the run with the decision did not succeed, and the interrupt still does not open again, as it normally
-	// would. Its tool may have run.
+	// Normally, an interrupt opens again if the run that has resumed it does not succeed. Stays says that this one stays closed,
+	// for example because that run's cleanup has begun, or because it was cancelled together with its interrupts. The tool may
+	// have run.
 	Stays bool
+
+	// A later run of the thread can raise an interrupt with the same id, which then replaces this value. The three fields below
+	// are carried over to the new value.
+
 	// ApprovedBy is the newest run that has approved an interrupt with this id, which means that its decision was no cancellation
-	// and no plain no. It is kept if a later interrupt has the same id.
+	// and no plain no.
 	ApprovedBy StreamID
-	// Pinned says that this approval names the interrupted run, so that it must not count for another run's interrupt with this id.
+	// Pinned says that the decision of ApprovedBy also names the interrupted run that it is for. So the approval must not count
+	// if another run raises an interrupt with this id.
 	Pinned bool
-	// FormerAsker is the newest run whose interrupt with this id was replaced. If runs overlap, it can be newer than AskedBy.
+	// FormerAsker is the newest of the runs that had raised an interrupt with this id before. If runs overlap, a newer run can
+	// end first. So FormerAsker can be newer than AskedBy.
 	FormerAsker StreamID
 }
 
@@ -78,6 +85,7 @@ func (i *Interrupt) Encode() []byte {
 	case i.Terms != event.Terms{}:
 		version = interruptVersionTerms
 	}
+	// Write the version byte, and then the fields that this version has.
 	if e.Byte(version); version != interruptVersion {
 		e.Varint(int64(i.Terms.ExpiresAt))
 		e.Flag(i.Terms.NeedsWrite)
@@ -133,15 +141,17 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	return i, d.done("interrupt")
 }
 
-// Review returns the thread's version for a review of decisions. A node checks a decision before it proposes it, and sends this
-// version along. Apply refuses the decision if the version has changed since: see [event.Review]. open is the number of the thread's
-// open runs. The version grows when a run ends, and with the events that list tool calls.
+// Review returns the thread's version for an optimistic check. Before a node proposes a decision, it checks that the tool call
+// is still the one that the approver saw. It sends this version along, and Apply refuses the decision if the version is outdated:
+// see [event.Review]. The version grows with all that could change the call: the end of a run, and each event that lists tool
+// calls, such as a MESSAGES_SNAPSHOT. open is the number of the thread's open runs.
 func (t *ThreadHead) Review(open int) event.Review {
 	ended := uint64(t.Next) - uint64(open)
 	return event.Review(ended + t.CallLists)
 }
 
-// CallsReview is [ThreadHead.Review] for an event that lists tool calls, such as a snapshot. This version grows with each approval.
+// CallsReview is the version for the opposite check: an event that lists tool calls must not replace a call that was approved
+// meanwhile. So this version grows with each approval.
 func (t *ThreadHead) CallsReview() event.Review { return event.Review(t.Approvals) }
 
 // InterruptKey names an interrupt: its id counts within its thread.
@@ -163,7 +173,7 @@ func ProveInterrupts(t *ThreadHead, all map[Fingerprint]*Interrupt) error {
 	return nil
 }
 
-// ScanInterrupts reads a thread's interrupts. A forgotten interrupt has an empty value.
+// ScanInterrupts adds a thread's interrupts to all. It skips keys with an empty value, which stands for a removed interrupt.
 func ScanInterrupts(txn *badger.Txn, thread Fingerprint, all map[Fingerprint]*Interrupt) error {
 	return scanInterrupts(txn, append([]byte{keyInterrupt}, thread[:]...), func(key InterruptKey, i *Interrupt) { all[key.ID] = i })
 }

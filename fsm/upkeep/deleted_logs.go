@@ -65,9 +65,10 @@ func (d *removalBatch) addThreadCheckpoints(mark byte, s stored.StreamID) error 
 	return d.add(append([]byte{stored.KeyThreadFold}, thread...))
 }
 
-// sweep removes the data of the logs in a backlog. For each log it first removes the keys that rest adds. When there
-// are none left, it removes the keys of last, which include the mark.
-func (c *Chores) sweep(b *backlog, rest func(*removalBatch, stored.StreamID) error, last func(*badgerdb.DB, stored.StreamID) ([][]byte, error)) (bool, error) {
+// sweep does one step for a backlog, which is the list of the logs that have one kind of mark. For each log, addKeys adds the
+// bulk of its keys, in as many steps as that takes. When none are left, lastKeys returns the final ones. These include the mark,
+// so the log stays in the backlog until all else is gone.
+func (c *Chores) sweep(b *backlog, addKeys func(*removalBatch, stored.StreamID) error, lastKeys func(*badgerdb.DB, stored.StreamID) ([][]byte, error)) (bool, error) {
 	d := removalBatch{store: c.Store.DB}
 	// A step ends when its batch is full, or when the time for maintenance is over. It continues until it has found at least
 	// one key, so that it always makes progress.
@@ -79,13 +80,13 @@ func (c *Chores) sweep(b *backlog, rest func(*removalBatch, stored.StreamID) err
 		if !ok {
 			break
 		}
-		if err := rest(&d, s); err != nil {
+		if err := addKeys(&d, s); err != nil {
 			return false, err
 		}
 		if d.full() {
 			break // there can be more
 		}
-		end, err := last(d.store, s)
+		end, err := lastKeys(d.store, s)
 		if err != nil {
 			return false, err
 		}
@@ -95,6 +96,8 @@ func (c *Chores) sweep(b *backlog, rest func(*removalBatch, stored.StreamID) err
 	if len(d.keys) == 0 {
 		return false, nil
 	}
+	// The reclaimer frees the disk space later. After large removals, it writes a mark of its own, so that a restart does not
+	// forget that work.
 	c.reclaimer.recordRemoval(d.bytes)
 	return true, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
 }
@@ -178,7 +181,7 @@ func (c *Chores) SweepChanges() (bool, error) {
 	st := c.Store
 	// The first kept change is read from Badger. The value in memory can be higher, but a crash could lose it.
 	first, err := st.FirstChange()
-	if first == c.swept || err != nil {
+	if first == c.swept || err != nil { // c.swept is the offset up to which the feed is trimmed already
 		return false, err
 	}
 	keys, err := st.AppendKeys(nil, stored.LogKey(stored.KeySegment, stored.ChangesID), keysPerStep)

@@ -13,7 +13,9 @@ import (
 // maxMessageBytes is the length of the longest message that a host can send. The cluster keeps its beginning.
 const maxMessageBytes = 1 << 20
 
-// giveBack is POST /v1/runs/{runId}/give-back. A host returns a run whose replay has diverged, and says why.
+// giveBack is POST /v1/runs/{runId}/give-back. A host returns a run that has diverged: the host's code does not call the steps
+// that the run has stored, for example after a deploy. The field message says why. The field instance is the id that the host
+// also sends with its claims, and these do not get the run again.
 func (api *API) giveBack(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 // parseDispatch reads the fields that say which hosts get a new run, and when. started says whether the run gets its
 // RUN_STARTED. now is the log's time.
 func parseDispatch(o *request.Object, cmd *event.CreateRun, started bool, now event.Time) {
+	// The first "allow" is the default, and the allowed values follow.
 	busy := o.OneOf("onBusy", "allow", "allow", "reject", "enqueue", "interrupt")
 	cmd.RejectBusy, cmd.Enqueue, cmd.Interrupt = busy == "reject", busy == "enqueue", busy == "interrupt"
 	cmd.Agent = event.AgentName(o.ID("agent"))
@@ -34,7 +35,7 @@ func JobOf(o *request.Object) event.Job {
 	return event.Job{KeepWaiting: o.Flag("keepWaiting", false), Priority: event.Priority(o.OneOf("priority", "", "high", "normal", "low"))}
 }
 
-// TimeoutOf reads the field timeoutMs of a new run. It is 0 if there is none.
+// TimeoutOf reads the field timeoutMs of a new run, which must be between 1 and [event.MaxTimeoutMs]. It is 0 if there is none.
 func TimeoutOf(o *request.Object) int64 { return o.NumberOr("timeoutMs", 0, 1, event.MaxTimeoutMs) }
 
 // LimitOf reads the field limit of a new run.

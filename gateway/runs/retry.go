@@ -18,6 +18,13 @@ import (
 )
 
 // This file retries failed runs. A retry is a new run that keeps the finished steps of the failed run, and continues there.
+//
+// Sometimes a step has failed, and the log does not show whether the agent has handled that. By default, the retry does not
+// run such a step again: it is a "kept failure". The request can have these options, which an [event.RetryNote] stores:
+//
+//   - force: retry in spite of some obstacles, for example although the failed run's cleanup has begun;
+//   - from: begin at the step with this name;
+//   - retryKept: also run the steps of kept failures again.
 
 // RetryPlanner is the part of a node's own state that knows what a failed run has left.
 type RetryPlanner interface {
@@ -64,7 +71,7 @@ func (api *API) retryRun(c *gin.Context) error {
 	}
 	// MayPass lets a forced retry pass over later runs of the thread that have done nothing.
 	note.MayPass = note.Forced && api.State.Runs.Roster().Level >= event.LevelIdleRuns
-	cmd, kept, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
+	cmd, keptFailures, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
 		refusal.Step, refusal.ChildRunID = "", ""
 	}
@@ -82,21 +89,22 @@ func (api *API) retryRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.respondWithRun(c, res, reportOfRetry(planned, stored, kept, errNotWriter == nil))
+	return api.respondWithRun(c, res, reportOfRetry(planned, stored, keptFailures, errNotWriter == nil))
 }
 
-// reportOfRetry describes the stored retry. kept has the steps whose failures the planned one keeps.
-func reportOfRetry(planned, stored event.RetryNote, kept []string, isWriter bool) retryReport {
+// reportOfRetry describes the retry that the cluster has stored. planned is the note of the retry that this request has
+// proposed, and keptFailures has that retry's kept failures. The notes can differ only if the retry existed already.
+func reportOfRetry(planned, stored event.RetryNote, keptFailures []string, isWriter bool) retryReport {
 	report := retryReport{PassedRunIDs: stored.Passed}
 	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
 	switch {
-	// There is nothing to report, or kept was computed for other options than the existing retry has.
-	case len(kept) == 0, hasOtherPlan:
+	// There is nothing to report, or keptFailures was computed for other rules or options than the existing retry has.
+	case len(keptFailures) == 0, hasOtherPlan:
 	// This caller may learn only the number of the steps.
 	case !isWriter:
-		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(kept)}
+		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(keptFailures)}
 	default:
-		report.KeptFailures = event.FirstSteps(kept)
+		report.KeptFailures = event.FirstSteps(keptFailures)
 	}
 	return report
 }
@@ -126,6 +134,7 @@ func (api *API) noteOfExisting(ctx context.Context, found event.Result, requeste
 	if err := api.State.Reach(ctx, found.Index); err != nil {
 		return note, err
 	}
+	// Read one record at offset 0: the RUN_STARTED, which has the note.
 	page, err := api.Reader.Records(ctx, found.Run.RunID, 0, 1, 1)
 	if err != nil {
 		return note, err
@@ -150,9 +159,8 @@ func RetryKept(ctx context.Context, state *replica.State, planner RetryPlanner, 
 	return cmd, err
 }
 
-// retryWith builds the command for a retry with the options in note. kept has the failed steps that the retry does not run
-// again, although it can only guess that the agent had handled their failure.
-func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, kept []string, err error) {
+// retryWith builds the command for a retry with the options in note. It also returns the names of the kept failures.
+func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, keptFailures []string, err error) {
 	// The rules for which steps run again have changed between levels. ByCause and ByCancel record the rules that apply now, so
 	// that each host of the retry gets the same step records.
 	if note.ByCause, err = state.HasLevel(ctx, event.LevelEndings); err != nil {
@@ -166,11 +174,13 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 		note.RetryKept && !note.ByCancel:
 		return cmd, nil, raftlog.ErrUpgrading
 	}
+	// The prefix ends with the last ":" or "/": for "acme:jobs/7", it is "acme:jobs/".
 	prefix := string(failed.RunID[:strings.LastIndexAny(string(failed.RunID), ":/")+1])
 	cmd = event.CreateRun{Run: NewID(prefix, ""), Thread: failed.ThreadID, Parent: failed.RunID, Grammar: event.GrammarStrict, Retry: true, Force: note.Forced}
 	if len(cmd.Run) > event.MaxIDBytes {
 		return cmd, nil, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
 	}
+	// Planning reads the failed run. folds.Answer keeps that work within the node's limits for computing responses.
 	var plan event.RetryPlan
 	free, err := folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
 		plan, err = planner.PlanRetry(ctx, failed.RunID, cmd.Run, note)
@@ -180,6 +190,8 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 		return cmd, nil, err
 	}
 	free()
+	// The note also stores what the plan has found: the messages and calls of the failed run that transcripts must leave out
+	// (Leftover), and the later runs of the thread that the retry passes over (Passed).
 	note.Leftover, note.Passed = plan.Leftover, plan.Passed
 	metadata, err := json.Marshal(map[string]event.RetryNote{event.RetryKey: note})
 	if err == nil {

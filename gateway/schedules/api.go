@@ -38,6 +38,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodGet, "/v1/schedules", access.Some(event.MayRead), api.list)
 	route(http.MethodGet, "/v1/schedules/:scheduleId", access.Some(event.MayRead), api.get)
 	route(http.MethodPut, "/v1/schedules/:scheduleId", access.Some(event.MayWrite), api.put)
+	// Anybody demands only a valid credential. The grants are checked with the command, because more than one verb allows it.
 	route(http.MethodDelete, "/v1/schedules/:scheduleId", access.Anybody, api.remove)
 }
 
@@ -60,7 +61,7 @@ func (api *API) list(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if visible == nil {
+	if visible == nil { // the caller may see no id with this prefix
 		return response.Value(c, http.StatusOK, event.SchedulePage{Schedules: []event.Schedule{}})
 	}
 	if err := api.State.Freshen(ctx); err != nil {
@@ -115,8 +116,9 @@ func (api *API) put(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// The schedule is written. Wait until this node has applied it, so that the response can show it.
 	if api.State.Reach(c.Request.Context(), res.Index) != nil {
-		return raftlog.ErrOutcomeUnknown // the error of the wait would say that nothing was written
+		return raftlog.ErrOutcomeUnknown // Reach's own error would tell the client that nothing was written
 	}
 	s, err := api.Reader.Schedule(id)
 	if err != nil { // another request has removed it at once

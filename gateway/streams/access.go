@@ -10,9 +10,9 @@ import (
 )
 
 // This file checks the caller's grants for streams and subscriptions. The routes cannot do that, because the kind of a
-// stream follows from its name.
+// stream follows from its name. A subscription watches streams, and sends a consumer a "wake" when there is something new.
 
-// verbs say what the methods of the protocol do with a stream. HEAD counts as GET.
+// verbs say what the HTTP methods of the Durable Streams protocol do with a stream. HEAD counts as GET.
 var verbs = map[string]event.Verb{
 	http.MethodGet: event.MayRead, http.MethodHead: event.MayRead, http.MethodPut: event.MayCreate,
 	http.MethodPost: event.MayWrite, http.MethodDelete: event.MayDelete,
@@ -33,7 +33,8 @@ func allow(c *gin.Context, s stream) error {
 		}
 		return who.Run(c.Request.Context(), verb, s.id)
 	}
-	_, err := who.Prefixes(event.MayRead) // the stream of changes
+	// The only other kind is the stream of changes. The caller needs the right to read at least one prefix of ids.
+	_, err := who.Prefixes(event.MayRead)
 	return err
 }
 

@@ -11,6 +11,10 @@ import (
 
 // A subscription to ready runs starts serverless hosts. The leader sends its webhook, a "wake", when such runs have no host,
 // or when their hosts are full. This file decides when a wake begins, and tracks the deliveries that are still open.
+//
+// A delivery is one HTTP request for a wake, and the receiver is the server at the webhook's URL. On a serverless platform, each
+// delivery invokes a handler, which is a host until it responds. So the code also says "invocation" and "handler" for an open
+// delivery.
 
 // readyPollEvery is how often the leader checks for ready runs without a host, if a subscription wants them.
 const readyPollEvery = 50 * time.Millisecond
@@ -25,20 +29,20 @@ type demand struct {
 	newestHost uint64 // a number that grows when a further host begins to work on such runs
 }
 
-// demandOf reports whether some runs need a wake, and why. The parameter open is the number of their wakes that have no
+// demandOf reports whether some runs need a wake, and why. openDeliveries is the number of their deliveries that have no
 // response yet.
 //
 // Runs without any host always need a wake. Runs whose hosts are full need one only if an earlier wake is still open. That
 // shows that the receiver works on runs before it responds, so the open wakes count its hosts, and maxHandlers limits them.
 // If a receiver responds at once, nothing would limit the number of hosts that it starts.
-func demandOf(from Subscriptions, runs event.ReadyRuns, open int) (_ demand, ok bool) {
-	if from.Unserved(runs) {
+func demandOf(subs Subscriptions, runs event.ReadyRuns, openDeliveries int) (_ demand, ok bool) {
+	if subs.Unserved(runs) { // a run is ready, and no host for it is alive
 		return demand{}, true
 	}
-	if open == 0 || open >= maxHandlers {
+	if openDeliveries == 0 || openDeliveries >= maxHandlers {
 		return demand{}, false
 	}
-	newestHost, ok := from.Unclaimed(runs)
+	newestHost, ok := subs.Unclaimed(runs) // a run is ready, and no host has room for it
 	return demand{full: true, newestHost: newestHost}, ok
 }
 
@@ -52,19 +56,20 @@ type readyWake struct {
 type readyWakes map[event.SubscriptionID]readyWake
 
 // poll returns the subscriptions that have a wake now, and the time until the next poll. A wake lasts for the lease time of
-// its subscription. If the runs still need a host after that, a new wake begins. The function open counts a subscription's
+// its subscription. If the runs still need a host after that, a new wake begins. countOpen counts a subscription's
 // deliveries that have no response yet.
-func (wakes *readyWakes) poll(from Subscriptions, open func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
-	// A restore pauses all agents. Only the state of a leader is sure to have that pause, so Leads is read before the rest.
-	leads := from.Leads()
-	all, now, before := from.ReadyWebhooks(), time.Now(), *wakes
+func (wakes *readyWakes) poll(subs Subscriptions, countOpen func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
+	// A restore pauses all agents, and no wake may be sent for paused runs. Leads says that this node is the leader and has applied
+	// all entries of earlier terms, so also that pause. It is read first, so that all further reads see the pause.
+	leads := subs.Leads()
+	all, now, before := subs.ReadyWebhooks(), time.Now(), *wakes
 	*wakes = nil
 	if len(all) == 0 || !leads {
 		return nil, webhookPollEvery
 	}
 	*wakes = make(readyWakes)
 	for _, s := range all {
-		d, ok := demandOf(from, *s.Config.Ready, open(s.ID))
+		d, ok := demandOf(subs, *s.Config.Ready, countOpen(s.ID))
 		if !ok {
 			continue
 		}
@@ -94,8 +99,9 @@ const (
 	maxHandlers = 64
 	// maxInvocations limits the open deliveries of one subscription. A further one ends the oldest.
 	maxInvocations = maxHandlers + 16
-	// responseGrace is how long a wake waits for the response to an earlier one. A host leaves just before it responds, and its
-	// platform uses the warm process again only after the response. It also gives a new host the time to fill its slots.
+	// responseGrace is how long a new wake is held back while an earlier delivery is still open. A host stops claiming runs just
+	// before it responds, but its platform can reuse the warm process only after the response. The delay also gives a new host
+	// the time to fill its slots.
 	responseGrace = 500 * time.Millisecond
 )
 

@@ -54,6 +54,7 @@ func alwaysUsesSteps(r *http.Request) bool {
 
 func isFinishedStep(r event.Record) bool {
 	content := fieldOf(r.Raw, "event")
-	// The record of a step's outcome has the step's name in the field step. fieldOf returns null for a missing field.
+	// The record of a step's outcome has the step's name in the field step. fieldOf returns JSON text, so a name begins with a
+	// quote, and a missing field is null.
 	return fieldOf(content, "step")[0] == '"' && string(fieldOf(content, "interrupted")) != "true"
 }

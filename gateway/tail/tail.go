@@ -16,10 +16,16 @@ import (
 // reads from its own offset. So nothing is queued for it, and it holds at most one part of the run in memory. While it
 // waits at the end of the run, a [fanOut] can write to its reader.
 //
-// A tail ends after the terminal event, at the tail if it does not follow the run, between two events when the
-// gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
+// A tail ends after the terminal event, after the last stored event if it does not follow the run (Finite), between two events
+// when the gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
 // It never skips an event: a disconnected reader continues from its cursor. A tail that does not follow aborts its response
 // unless it has sent everything.
+//
+// The cursor is sel.from, the offset of the next event to send. The field Tail of a page or a run is something else: the offset
+// after the run's last event.
+//
+// A client can also "join" a run (?join=snapshot). Instead of the old events, it then gets a snapshot of the conversation, and
+// after that the new events, converted to fit the snapshot. A scope says which runs' messages the snapshot has.
 type tail struct {
 	flow.Feed
 	api              *API
@@ -29,7 +35,7 @@ type tail struct {
 	joined           *event.Scope       // the client got a snapshot of this scope in an earlier request, and now reconnects
 	known            []string           // ids of the messages that a joining client already has
 	client           *projection.Joined // converts events so that they fit the client's snapshot; nil without a snapshot
-	scope            event.Scope        // of the messages that a joined client has
+	scope            event.Scope        // of the client's snapshot, from this request or an earlier one
 	buffer           *sharedBuffer      // what this tail shares with the run's other tails; nil: nothing
 	awaitsFirstEvent bool               // a joining client must get the thread's state before the run's first event
 
@@ -81,11 +87,12 @@ func (t *tail) run(ctx context.Context) error {
 func (t *tail) sendEvents(ctx context.Context) error {
 	defer t.leaveBuffer()
 	var direct *flow.Direct
+	// Pump calls the function until it returns End. After Again it does so at once, and after Wait when the run has changed.
 	err := t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
 		next, err := t.step(ctx)
 		if next == flow.Wait && !t.Finite && t.buffer != nil && t.buffer.shared() {
 			if direct = t.Direct(); direct != nil {
-				return flow.End, err
+				return flow.End, err // this ends only Pump: the response continues in receive
 			}
 		}
 		return next, err
@@ -160,6 +167,7 @@ func (t *tail) start(ctx context.Context, located *event.Page) error {
 	if err := t.awaitFirst(ctx); err != nil {
 		return err
 	}
+	// The prelude has the events of the snapshot.
 	prelude, free, err := t.prelude(ctx)
 	if err != nil {
 		return err
@@ -191,6 +199,7 @@ func (t *tail) pump(ctx context.Context) (event.Page, error) {
 	if t.sel.limit > 0 {
 		most = min(most, t.sel.limit-t.sent)
 	}
+	// Piece reserves memory for this read, and says how many bytes it may have.
 	bytes, free := t.Live.Piece(flow.ChunkBytes)
 	defer free()
 	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, most, bytes)
@@ -266,7 +275,8 @@ func (t *tail) sendLarge(before []byte, r event.Record) error {
 	return t.SendLarge(head, raw, end, sse.Flatten)
 }
 
-// locate checks the cursor, or proves that it does not exist.
+// locate checks that the run and the cursor exist. Settle first waits until this node is as fresh as the request demands. If
+// the run or the offset is missing then, Prove lets the node catch up and reads again, so that "not found" is certain.
 func (t *tail) locate(ctx context.Context) (page event.Page, err error) {
 	if err := t.api.State.Settle(ctx, t.sel.run, t.sel.fresh); err != nil {
 		return page, err

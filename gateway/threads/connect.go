@@ -37,7 +37,8 @@ func (api *API) connectThread(c *gin.Context) error {
 		return err
 	}
 	query := request.NewQuery(c.Request)
-	f, mark := replica.FreshnessOf(query), attachment.MarkOf(query, api.Threads.Roster)
+	// With ?attachmentMark=, the events get placeholders instead of attachments, and the client fetches these separately.
+	freshness, mark := replica.FreshnessOf(query), attachment.MarkOf(query, api.Threads.Roster)
 	if query.Err != nil {
 		return query.Err
 	}
@@ -53,7 +54,7 @@ func (api *API) connectThread(c *gin.Context) error {
 		return response.Invalid("body", "threadId", "is not the thread of the path")
 	}
 	ctx := c.Request.Context()
-	if err := api.State.Settle(ctx, "", f); err != nil {
+	if err := api.State.Settle(ctx, "", freshness); err != nil {
 		return err
 	}
 	view, err := api.Threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
@@ -71,6 +72,7 @@ func (api *API) connectThread(c *gin.Context) error {
 	if view.ActiveRun != nil {
 		return api.Tails.Connect(c, view.ActiveRun.RunID, in.known, mark)
 	}
+	// true chooses server-sent events, and "connect" is the name of this feed in log messages.
 	return api.Live.Serve(c, true, api.Threads.WatchThread(id), "connect", func(ctx context.Context, f *flow.Feed) error {
 		f.Filter = mark.Filter()
 		return api.connectEnded(ctx, f, id, in)
@@ -80,6 +82,7 @@ func (api *API) connectThread(c *gin.Context) error {
 // connectEnded sends a client the state of a thread that has no open run.
 func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadID, in *connectInput) error {
 	var frames []byte
+	// Folds.Answer counts the frames in the node's memory budget for responses, until free is called.
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		events, err := api.history().ended(ctx, id, in)
 		for _, raw := range events {
@@ -97,6 +100,7 @@ func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadI
 	return f.Send(frames)
 }
 
+// pendingOf returns the JSON of the interrupts that still wait for a decision.
 func pendingOf(interrupts []event.Interrupt) []json.RawMessage {
 	var pending []json.RawMessage
 	for _, i := range interrupts {

@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Summaries is the part of a node's own state that computes the summaries of threads.
+// Summaries is the part of a node's own state that computes the summaries of threads. A summary ([event.Summary]) has a title,
+// and counts of tool calls and tokens. An [event.ThreadSummary] is a thread's whole entry in a list, which can include a summary.
 type Summaries interface {
 	// ThreadSummary returns the summary of a thread.
 	ThreadSummary(ctx context.Context, id event.ThreadID) (event.Summary, error)

@@ -12,9 +12,11 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The inbox of an open run has the queued runs of its thread, whose messages it can take. This file serves it to the host.
+// A user can send messages while a run works. Each one creates a run that is queued in the thread. These runs are the inbox
+// of the open run, which can "take" them: it adds their messages to its own conversation. This file serves the inbox to the host.
 
-// maxInboxEvents is the number of events after which a response takes no further run. So its events fit into one append.
+// maxInboxEvents is the number of events after which a response takes no further run. The host must write them in one append, and
+// the margin of 200 is for the events of the last run, which can cross this limit.
 const maxInboxEvents = event.MaxBatchEvents - 200
 
 // inboxResponse is the response of POST /v1/runs/{runId}/inbox. The events are strings, so that a host keeps their bytes.
@@ -37,13 +39,13 @@ func (api *API) readInbox(c *gin.Context) error {
 		return err
 	}
 	return api.respond(c, func(ctx context.Context) ([]byte, error) {
-		a := inboxResponse{[]json.RawMessage{}, []string{}}
+		resp := inboxResponse{[]json.RawMessage{}, []string{}}
 		if len(queued) > 0 {
-			if err := api.fill(ctx, &a, h.run, queued); err != nil {
+			if err := api.fill(ctx, &resp, h.run, queued); err != nil {
 				return nil, err
 			}
 		}
-		return rawjson.Marshal(a)
+		return rawjson.Marshal(resp)
 	})
 }
 
@@ -56,7 +58,7 @@ func (api *API) inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, er
 }
 
 // fill adds as many of the queued runs as one append can take.
-func (api *API) fill(ctx context.Context, a *inboxResponse, id event.RunID, queued []event.InboxRun) error {
+func (api *API) fill(ctx context.Context, resp *inboxResponse, id event.RunID, queued []event.InboxRun) error {
 	branch, err := api.Runs.FoldBranch(ctx, id, projection.KindTranscript, nil)
 	if err != nil {
 		return err
@@ -75,12 +77,12 @@ func (api *API) fill(ctx context.Context, a *inboxResponse, id event.RunID, queu
 			size += len(e)
 		}
 		// The first run is always included. The limit is doubled, because each message is in the input and in the events.
-		if i > 0 && (size > 2*event.MaxInboxBytes || len(a.Events) > maxInboxEvents) {
+		if i > 0 && (size > 2*event.MaxInboxBytes || len(resp.Events) > maxInboxEvents) {
 			break
 		}
-		a.Inputs = append(a.Inputs, input)
+		resp.Inputs = append(resp.Inputs, input)
 		for _, e := range events {
-			a.Events = append(a.Events, string(e))
+			resp.Events = append(resp.Events, string(e))
 		}
 	}
 	return nil

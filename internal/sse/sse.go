@@ -9,8 +9,8 @@ import (
 	"strconv"
 )
 
-// An empty line follows only data. At other empty lines, some readers yield an event without data: httpx-sse does so after
-// a retry, and whenever an earlier event had an id.
+// An empty line ends an event. This package writes one only after data, so Comment and Retry have none. Otherwise some readers
+// would yield an event without data: httpx-sse does so after a retry, and whenever an earlier event had an id.
 const (
 	// Comment is a line that readers ignore. It keeps proxies from closing an idle connection.
 	Comment = ":\n"
@@ -53,17 +53,17 @@ func BeginJSON(dst []byte) []byte { return append(dst, "data: "...) }
 // begins with a space gets one more.
 func AppendText(dst, text []byte) []byte {
 	dst = BeginText(dst)
-	begins := true // a line
+	atLineStart := true
 	for i, c := range text {
 		switch {
 		case c == '\n' && i > 0 && text[i-1] == '\r': // the second half of a CRLF
 		case c == '\n' || c == '\r':
-			dst, begins = BeginText(append(dst, '\n')), true
+			dst, atLineStart = BeginText(append(dst, '\n')), true
 		default:
-			if begins && c == ' ' {
+			if atLineStart && c == ' ' {
 				dst = append(dst, ' ')
 			}
-			dst, begins = append(dst, c), false
+			dst, atLineStart = append(dst, c), false
 		}
 	}
 	return append(dst, End...)

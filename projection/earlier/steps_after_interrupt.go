@@ -11,14 +11,20 @@ import (
 // "present" run. That run must not repeat the tool's effect. This file finds the steps of the earlier runs, so that it can continue them.
 //
 // An earlier run counts if it has resumed an interrupt and did not finish, and if the present run resumes that interrupt or has it
-// pending on its branch. The result has each tool step that began after the interrupt, for a tool call of an older run. A step named
-// execute:CALL_ID counts as a tool step too, but its value never becomes the call's result. The two runs' decisions are then compared:
+// pending on its branch. The result has each tool step that began after the interrupt, for a tool call of an older run.
 //
-//   - With the same decision (status and payload), a failure is left out if no step of its scope began after it. So the tool
-//     runs again with its old idempotency key.
-//   - With another decision, or none, a tool without an outcome is recorded as interrupted. So it never runs after a "no".
-//   - If interrupts name the tool call, only the decisions on these are compared. Otherwise all decisions are. Steps outside tools
-//     need equal decisions on all interrupts.
+// A tool step has the name tool:CALL_ID or execute:CALL_ID. The second kind is for a framework that may still change the tool's
+// output, so the value of such a step never becomes the call's result.
+//
+// A decision is the status and the payload with which a run resumes an interrupt. What happens to a tool depends on whether the
+// present run has the same decision as the earlier one:
+//
+//   - The same decision, such as "yes" twice: if the tool has failed, and no step of its scope began after that, the result
+//     leaves the failure out. So the tool runs again with its old idempotency key.
+//   - Another decision, or none: if the tool has no outcome, the result records it as interrupted. So it never runs after a "no".
+//
+// If interrupts name the tool call, only the decisions on these are compared. Otherwise all decisions are, as they are for steps
+// outside tools.
 
 // MaxBytes limits the JSON of the records and events in a result.
 const MaxBytes = 64 << 20
@@ -33,7 +39,8 @@ type Run struct {
 	Tail               event.Offset
 	// Resumes says that the run has resumed an interrupt.
 	Resumes bool
-	// First is set if the run is a retry. The keys of its steps are computed from this id.
+	// First is set only for a retry: the id of the original run, before all retries. The idempotency keys of the retry's steps
+	// are computed from that id.
 	First event.RunID
 	// HostsDied says that the cluster has ended the run after the death of its last host.
 	HostsDied bool
@@ -61,6 +68,7 @@ func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
 	if err != nil {
 		return event.EarlierSteps{}, err
 	}
+	// A journal has the step records of one run.
 	var journals []*journal
 	for _, r := range history.runsSinceInterrupts() {
 		j, err := readJournal(log, r)
@@ -86,10 +94,12 @@ func findOtherSteps(history *interruptHistory, journals []*journal) (steps []*st
 		}
 		ofRun := map[string][]*record{}
 		for _, r := range j.records {
+			// Skip the records of the kind cancel, and all that belongs to a tool, which findTools handles.
 			if r.kind == cancel || j.inTool(r.name) {
 				continue
 			}
-			if byName[r.name] == nil && r.kind == begin { // LangGraph stores its state in records without a begin
+			// Only a begin record creates a step, because LangGraph stores its state in records without a begin.
+			if byName[r.name] == nil && r.kind == begin {
 				byName[r.name] = &step{}
 				steps = append(steps, byName[r.name])
 			}

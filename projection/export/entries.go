@@ -14,7 +14,7 @@ type entry struct {
 	role, name string
 	text       string
 	parts      []part     // instead of text: texts, and attachments that the format accepts
-	calls      []exchange // of the assistant
+	calls      []exchange // the assistant's tool calls. An exchange is a call with its result
 	resultOf   *exchange  // the call, if the entry is a result
 }
 
@@ -30,6 +30,8 @@ func (g messageGroup) entries() (out []entry) {
 		} else {
 			e.text = joinText(parts)
 		}
+		// The content of an assistant's message shares its entry with the first tool calls, so e stays for the loop below. All
+		// other content is an entry of its own, and e begins anew.
 		if g.role != "assistant" || len(g.exchanges) == 0 {
 			out, e = append(out, e), entry{}
 		}
@@ -41,7 +43,7 @@ func (g messageGroup) entries() (out []entry) {
 	return out
 }
 
-// withNotes replaces the attachments that the model cannot read with texts.
+// withNotes replaces attachments with texts: those that the format does not accept, or that a model has rejected (leftOut).
 func (g messageGroup) withNotes(parts []part) []part {
 	for i, p := range parts {
 		if !g.accepts(p) {

@@ -46,7 +46,8 @@ func Seed(cfg SeedConfig) (err error) {
 	if err := snapshot.WriteMarker(filepath.Join(dir, "snapshots"), cfg.Index, cfg.Term, conf); err != nil {
 		return err
 	}
-	// A single node stores its member list now. So a check before its first start can notice a bootstrap list that names others.
+	// A single node stores its member list now. So it is known before the node's first start that the node is a cluster of its
+	// own, and a check of its flags can notice a bootstrap list that names other nodes.
 	if len(cfg.Members) == 1 {
 		if err := (datadir.Cluster{ClusterID: cfg.ClusterID, Members: cfg.Members}).Write(cfg.Dir); err != nil {
 			return err
@@ -64,5 +65,6 @@ func Seed(cfg SeedConfig) (err error) {
 	if cfg.Paused {
 		more = append(more, event.PauseAgents{Paused: true})
 	}
+	// The new cluster's first entry comes directly after the restored state, in the next term.
 	return appendEntries(s, cfg.Index, cfg.Term+1, newClusterEntry(cfg.ClusterID, more...))
 }

@@ -23,9 +23,14 @@ func RegisterMetrics(reg prometheus.Registerer) error {
 	return nil
 }
 
-// registerSink returns a sink whose metrics are in reg.
+// registerSink returns the sink to which Raft sends its measurements, and registers its metrics in reg. It has three layers:
+//
+//   - [batch] buffers the measurements, and passes them on when it has many, and before each scrape;
+//   - [sink] records the samples, such as durations, at less cost than the library;
+//   - the Prometheus sink of the library go-metrics gets the counters and gauges.
 func registerSink(reg prometheus.Registerer) (*batch, error) {
-	// The library's sink always registers itself. But reg must ask it through the batch, which has the last measurements.
+	// The library's sink always registers itself, so it gets a registry that nobody reads. reg must scrape the batch instead, or
+	// it would miss the buffered measurements.
 	library, err := gometricsprom.NewPrometheusSinkFrom(gometricsprom.PrometheusOpts{Registerer: prometheus.NewRegistry()})
 	if err != nil {
 		return nil, err

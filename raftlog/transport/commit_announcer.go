@@ -33,7 +33,8 @@ func (e *Early) Announce(index, term uint64) {
 
 // sendCommit sends a message without entries, if the follower has got entries and does not know that they are committed.
 func (p *earlyPipeline) sendCommit() {
-	// sending is the pipeline's lock, and next is an empty message that follows all that was sent.
+	// The channel p.sending is the pipeline's lock. p.next is a prepared message without entries, which continues the log after
+	// the last entry that was sent.
 	p.sending <- struct{}{}
 	defer func() { <-p.sending }()
 	args := p.next
@@ -80,6 +81,7 @@ const (
 func (a *Announcer) Committed(index uint64, took time.Duration, waiting bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// The next entry follows "at once" if it comes within the time that this commit took, and within announceWithin.
 	a.index, a.soon = index, time.Now().Add(min(took, announceWithin))
 	switch {
 	case waiting: // the next entry carries the commit index

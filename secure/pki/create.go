@@ -14,7 +14,12 @@ import (
 	"github.com/runlog/runlog/secure"
 )
 
-// [Create] reads the files of an earlier call, applies a [Request] to them, and writes all files again.
+// [Create] reads the files of an earlier call, applies a [Request] to them, and writes all files again. The file ca.key has the
+// certificate authorities (CAs, "cas" in the code). The file operator.json ([operator]) has the list of nodes and the root key,
+// which is the operator's access key.
+//
+// To replace the CA or the root key takes three calls. Step 1 adds the new one, so that the nodes learn it. Step 2 puts it into
+// use. Step 3 removes the old one.
 
 // The names of the files beside the nodes' folders.
 const (
@@ -91,7 +96,7 @@ func (r *Request) read() (authorities, *operator, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	access, err := readFile(r.Dir, FileOperator)
+	operatorJSON, err := readFile(r.Dir, FileOperator)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -100,19 +105,19 @@ func (r *Request) read() (authorities, *operator, error) {
 		if cert, err := readFile(r.Dir, secure.FileCert); cert != nil || err != nil {
 			return nil, nil, errors.Join(err, fmt.Errorf("%s is the folder of a node: name the folder above it with --out", r.Dir))
 		}
-		return nil, &operator{}, r.checkUnused(access != nil)
+		return nil, &operator{}, r.checkUnused(operatorJSON != nil)
 	}
 	cas, err := decodeAuthorities(key)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", filepath.Join(r.Dir, FileAuthority), err)
 	}
-	if access == nil {
+	if operatorJSON == nil {
 		if !r.NewRoot {
 			return nil, nil, fmt.Errorf("%s has no %s: put it back, or create a new root key with --new-root and name all nodes", r.Dir, FileOperator)
 		}
 		return cas, &operator{}, nil
 	}
-	o, err := decodeOperator(access)
+	o, err := decodeOperator(operatorJSON)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", filepath.Join(r.Dir, FileOperator), err)
 	}
@@ -153,13 +158,13 @@ func (r *Request) write(cas authorities, o *operator) error {
 	if err != nil {
 		return err
 	}
-	access, err := json.MarshalIndent(o, "", "  ")
+	operatorJSON, err := json.MarshalIndent(o, "", "  ")
 	if err != nil {
 		return err
 	}
 	err = errors.Join(
 		durable.WriteSecret(filepath.Join(r.Dir, FileAuthority), key),
-		durable.WriteSecret(filepath.Join(r.Dir, FileOperator), append(access, '\n')),
+		durable.WriteSecret(filepath.Join(r.Dir, FileOperator), append(operatorJSON, '\n')),
 	)
 	for _, id := range r.Remove {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(r.Dir, id)))

@@ -46,6 +46,7 @@ func (p *point) after() string {
 	}
 	text := " after a crash " + strings.Replace(moments[p.kind], "NAME", p.step, 1)
 	if p.inChild {
+		// The name of the child's agent can be empty. TrimRight then removes the space before it.
 		text += strings.TrimRight(" in the child "+string(p.agent), " ")
 	}
 	return text + string(p.line)

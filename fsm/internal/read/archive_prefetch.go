@@ -24,7 +24,7 @@ const (
 	prefetchBytes  = 16 << 20
 )
 
-// prefetch collects blocks that will be read one after the other, and brings them into the source's cache in parallel.
+// prefetch collects blocks that will be read one after the other, and brings them into the node's cache of blocks in parallel.
 // So the archived runs of a thread cost one round trip, not one each.
 type prefetch struct {
 	blocks []stored.Block
@@ -33,7 +33,7 @@ type prefetch struct {
 
 func (p *prefetch) full() bool { return len(p.blocks) >= prefetchBlocks || p.bytes >= prefetchBytes }
 
-// add adds the block with a run's record, if the record is only in the archive.
+// add adds the block that has the record at this offset of the run that s reads, if the record is only in the archive.
 func (p *prefetch) add(s *state.RunRead, at event.Offset) error {
 	if archived, err := s.Locate(); !archived || at >= s.Tail {
 		return err
@@ -89,7 +89,7 @@ func (t *ThreadPrefetch) Before(ctx context.Context, s *state.RunRead, from even
 		return err
 	}
 	for t.next = s.Run.Ordinal + 1; t.next%prefetchBlocks != 0 && !p.full(); t.next++ {
-		later, left, err := s.State.ReadPosition(s.Run.Thread, t.next)
+		later, tombstone, err := s.State.ReadPosition(s.Run.Thread, t.next)
 		if later != nil {
 			err = p.add(later, 0)
 			later.Close()
@@ -97,8 +97,8 @@ func (t *ThreadPrefetch) Before(ctx context.Context, s *state.RunRead, from even
 		if err != nil {
 			return err
 		}
-		// left is the tombstone of a deleted run. Without a run and without a tombstone, the thread ends here.
-		if later == nil && left == nil {
+		// A deleted run has left a tombstone. Without a run and without a tombstone, the thread ends here.
+		if later == nil && tombstone == nil {
 			break
 		}
 	}
@@ -117,6 +117,7 @@ type wantedEvent struct {
 
 // add passes an event of r to use, now or in finish. log has a view that the caller still holds.
 func (w *wantedEvents) add(ctx context.Context, r *stored.Run, log state.LogRead, offset event.Offset, use func(raw []byte)) error {
+	// The new read shares the caller's view. Hold counts it as a further user, so that it can pause or close by itself.
 	log.Hold()
 	s := &state.RunRead{Run: r, LogRead: log}
 	if archived, err := s.Locate(); err != nil {
@@ -134,6 +135,7 @@ func (w *wantedEvents) add(ctx context.Context, r *stored.Run, log state.LogRead
 func (e wantedEvent) read(ctx context.Context) error {
 	rec, err := e.Record(ctx, e.offset)
 	if err == nil {
+		// Count the event in the memory budget of the request.
 		err = memory.Keep(ctx, len(rec.Raw))
 	}
 	if err == nil {

@@ -16,6 +16,7 @@ import (
 
 // checkDefer limits the number and the size of a run's deferred children, because a retry of the run must copy them all.
 func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
+	// DeferOn is 0 for a run that is not deferred. Started is the new run's RUN_STARTED, which has its input.
 	if c.DeferOn == 0 || c.Started == nil {
 		return nil
 	}
@@ -43,7 +44,8 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 		}
 		child = writableRun(tx, child)
 		d := *child.Dispatch
-		// The child runs if the caller's status is one that it was deferred on. The timeout of its call begins now.
+		// Each child records how its caller has ended. If DeferOn has that status, the child waits no longer, and the timeout of
+		// its call begins now.
 		if d.CallerStatus = r.Status; d.DeferOn.Has(r.Status) {
 			d.Await, d.CallTimeout = event.Await{}, d.CallTimeout.Begun(tx.now)
 			advanceDispatch(tx, child, d)
@@ -52,7 +54,8 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 			return err
 		}
 	}
-	// Children that start after a failure or a cancel count as cleanups. Once a host has got one, a retry needs force.
+	// Children that start because r has failed, was lost or was cancelled are its "cleanups". They may undo r's work. So once a
+	// host has got one of them, a retry of r needs force: see [checkCopies].
 	if started > 0 && r.Status != event.StatusCompleted && r.Status != event.StatusWaiting {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Cleanups = started })
 		runChanged(tx, r)
@@ -60,8 +63,8 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// skipDeferred ends a deferred child that no host has seen as cancelled, with d as its dispatch. math.MaxUint64 sets no limit
-// on the size of the closing events.
+// skipDeferred cancels a deferred child that no host has seen, and stores d as its dispatch. math.MaxUint64 means that the
+// events that end the child can have any size.
 func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
 	child = writableRun(tx, child)
 	d.Turn, d.CallTimeout.At = event.TurnSkipped, 0
@@ -110,7 +113,8 @@ func deferAgain(tx *transaction, retry, failed *stored.Run, copies []event.Defer
 		if _, err := startNewRun(tx, tx.freePosition, &child, retry, nil); err != nil {
 			return err
 		}
-		// The run's internal id contains this position, so the next copy needs another one.
+		// A run's internal id contains the position of its command in the log entry. A copy has no command of its own, so each
+		// one takes the next position after the entry's commands.
 		tx.freePosition++
 	}
 	return nil

@@ -12,10 +12,12 @@ import (
 // its events either bare, or each wrapped in a numbered record, as some clients of Durable Streams send them. "The active
 // overlay's copy" of a run is the copy that [writableRun] returns, which a command may change.
 
-// walkEvents checks the events against the run's grammar. The returned walk has the run's progress after the events.
+// walkEvents checks the events against the run's grammar. An [event.Walk] does that one event after the other, on a copy of the
+// run's progress, such as its open spans. The returned walk has the progress after the events, and the run is not changed.
 func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Walk, event.Refusal, error) {
 	// The callback cannot return an error. So it leaves a failed read here, which is checked after each event.
 	var damage error
+	// Used says whether the run has had an id before. Reuse lets the run start such an id again, unless it is still open.
 	w := event.NewWalk(r.Progress(), event.Rules{
 		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= event.LevelAgentStreams,
 		Used: func(h event.IDHash) bool {
@@ -42,7 +44,8 @@ func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Wa
 }
 
 // checkEvents rejects events that do not fit the run's grammar, and decisions on interrupts that are not open.
-// [concludeEvents] needs the result. sender is nil if the events come from a writer.
+// [concludeEvents] needs the result. sender is the credential of a command that creates the run with these events, if the
+// cluster is secure. It is nil for an append.
 func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (*event.Walk, event.Refusal, error) {
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal == nil && err == nil {
@@ -87,7 +90,8 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if err := countCallLists(tx, r, events); err != nil {
 		return err
 	}
-	// An event after RUN_STARTED shows that a host works on the run, also without a lease. So the run's timeout begins.
+	// First update the dispatch. Then, if the run has an event after RUN_STARTED, a host works on it, perhaps without a lease. So
+	// the run's timeout begins.
 	if updateDispatchAfterEvents(tx, r, first, events); r.Tail > 1 {
 		beginTimeout(tx, r)
 	}
@@ -96,7 +100,7 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 
 // advanceRun updates the run to the progress of a walk. If the walk has reached a terminal event, it ends the run.
 func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
-	o := tx.changes
+	overlay := tx.changes
 	diffSpans(tx, r.SID, r.Open, w.Spans)
 	r.Started, r.Open, r.LastSeq = w.Started, w.Spans, w.LastSeq
 	// The events have used new ids. The head keeps their count and their XOR, by which a lost id is noticed.
@@ -107,7 +111,7 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		}
 		for _, h := range w.Added {
 			ids.Add(h)
-			o.AddUsed(r.SID, h)
+			overlay.AddUsed(r.SID, h)
 			r.Used++
 			r.UsedXor.Xor(stored.Fingerprint(h))
 		}
@@ -119,11 +123,11 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		r.EndedAt = tx.now
 		tx.state.OpenRuns.Remove(r)
 		tx.state.Cache.ForgetUsed(r.SID) // nothing can be added any more
-		// 192 estimates the bytes for the next flush.
-		o.Mark(r.SID, stored.ChangeEnded, 192)
+		// 192 is about how many bytes this change adds to the next flush.
+		overlay.Mark(r.SID, stored.ChangeEnded, 192)
 		// Own counts the ended runs with their own retention time.
 		if r.RetainMs != nil {
-			o.Meta.Retention.Own++
+			overlay.Meta.Retention.Own++
 		}
 		markUnarchived(tx, r)
 		touchIndex(tx, r)
@@ -157,7 +161,9 @@ func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
 	}
 }
 
-// handleRunEnd applies the consequences of a run's end to its thread, its limit, its calls and the stream of changes.
+// handleRunEnd applies the consequences of a run's end to other runs, to its thread, and to the stream of changes. Its deferred
+// children start, and the interrupts that it has resumed may open again. Its slot in a concurrency limit becomes free
+// (passSlotOn), and the next queued run of its thread may start (passTurnOn). If it is a child, its caller may wake up.
 func handleRunEnd(tx *transaction, r *stored.Run) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
@@ -187,7 +193,8 @@ func handleRunEnd(tx *transaction, r *stored.Run) error {
 	if err := passTurnOn(tx, r.Thread); err != nil {
 		return err
 	}
-	// A run that has ended in the queue, or was skipped, decides no call. But its end can change the inbox of another run.
+	// Unheard says that no agent has seen the run: it has ended in the queue, or was skipped. So it gives no result to a caller.
+	// But its end changes the thread's queue, and with that the inbox of another run.
 	if r.Dispatch.Unheard() {
 		return queueChanged(tx, r.Thread)
 	}

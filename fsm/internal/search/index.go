@@ -16,10 +16,12 @@ type Index = index.Directory[slotState]
 func OpenIndex(dir string) *Index { return index.OpenDirectory[slotState](dir) }
 
 // indexSlot is a slot of the search index: a range of runs with at most one catalog. A catalog is a file with one row for
-// each ended run.
+// each ended run. A slot counts the changes of its runs, so an equal count shows that an earlier check still holds. The slot's
+// field Notes is its [slotState].
 type indexSlot = index.Slot[slotState]
 
-// slotState is what this process knows about a slot. A row of its catalog is valid if the state still has that run.
+// slotState is what this process knows about a slot. A row of its catalog is valid, or "live", if the state still has that run.
+// Otherwise it is "dead", for example because the run was deleted.
 type slotState struct {
 	rowValidity atomic.Pointer[rowValidity]
 	rows        atomic.Int64 // the number of valid rows when the slot was last checked
@@ -35,10 +37,10 @@ type slotState struct {
 
 // rowValidity is the result of comparing the catalog of a slot with the state.
 type rowValidity struct {
-	changes        uint64            // of the slot, before the state was read
-	live, imported index.Set         // the valid rows, and those of imported runs
-	dead           int               // the number of the other rows
-	listed         int               // the number of rows with words
+	changes        uint64            // the slot's count of changes, from before the state was read
+	live, imported index.Set         // the valid rows, and those among them whose runs came from an import
+	dead           int               // the number of invalid rows
+	listed         int               // the number of valid rows whose run has its words in this catalog (index.Listed)
 	unindexed      []stored.StreamID // the runs of the slot without a valid row
 	unindexedEnded int               // how many of them have ended
 }
@@ -53,6 +55,7 @@ func IndexBytes(dir *Index) (size int64) {
 
 // UnindexedRuns returns the number of ended runs without a row. It is exact when the indexer has seen all changes.
 func UnindexedRuns(s *state.State, dir *Index) int64 {
+	// The ended runs are all runs minus the open ones. Then subtract those that have a valid row.
 	s.Mu.RLock()
 	var ended int64
 	if s.Active != nil {

@@ -28,8 +28,8 @@ const (
 // Step is a step that has no outcome from an earlier host.
 type Step struct {
 	Name string // as in its records
-	Key  string
-	Once bool // it must not run again
+	Key  string // its idempotency key
+	Once bool   // it must not run again
 }
 
 // Probe follows the work of one host on one run. Its methods are called from many goroutines.
@@ -45,8 +45,8 @@ type Probe interface {
 
 // Run is the work of one host on one run.
 type Run interface {
-	// Rests reports whether the run only waits. due is the end of its first wait, on a clock that is ahead of this machine's by
-	// all skips. It is 0 if no wait has a time.
+	// Rests reports whether the run only waits. due is the time at which the first of its waits ends, or 0 if no wait has a time.
+	// It is on the run's clock, which is ahead of this machine's by all the time that the test has skipped.
 	Rests() (due event.Time, ok bool)
 	// HasNews asks the cluster whether a message or a child has ended one of the waits.
 	HasNews(context.Context) bool

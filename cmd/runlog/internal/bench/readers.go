@@ -60,16 +60,17 @@ type readersPoint struct {
 
 // Run measures once for each number of readers. All of them read from the leader, which has the most other work.
 func (c *readersCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, r, err := connect(ctx, &c.Connection)
+	cl, nodes, err := connect(ctx, &c.Connection)
 	if err != nil {
 		return err
 	}
-	idle, _, err := c.appendWithReaders(ctx, cl, r.leader, 0, nil)
+	// Measure the node's processor time without readers. Each measurement subtracts it, which leaves the cost of the deliveries.
+	baselineCPU, _, err := c.appendWithReaders(ctx, cl, nodes.leader, 0, nil)
 	if err != nil {
 		return err
 	}
 	for _, n := range c.Readers {
-		p, err := c.measure(ctx, cl, r.leader, n, idle)
+		p, err := c.measure(ctx, cl, nodes.leader, n, baselineCPU)
 		if err != nil {
 			return err
 		}
@@ -88,14 +89,14 @@ func (c *readersCmd) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // measure first measures the cost of deliveries alone, and then the appends to other runs.
-func (c *readersCmd) measure(ctx context.Context, cl *client.Client, addr string, readers int, idle time.Duration) (p readersPoint, err error) {
+func (c *readersCmd) measure(ctx context.Context, cl *client.Client, addr string, readers int, baselineCPU time.Duration) (p readersPoint, err error) {
 	p.Readers = readers
 	cpu, events, err := c.appendWithReaders(ctx, cl, addr, readers, nil)
 	if err != nil {
 		return p, err
 	}
 	p.Deliveries = events
-	p.PerDelivery = max(0, cpu-idle) / time.Duration(max(1, events))
+	p.PerDelivery = max(0, cpu-baselineCPU) / time.Duration(max(1, events))
 	_, _, err = c.appendWithReaders(ctx, cl, addr, readers, func() error {
 		beside := appendCmd{Connection: c.Connection, Batch: 1, Size: c.Size, Duration: c.Duration, Runs: 1}
 		p.Beside, err = beside.measure(ctx, cl, c.Writers, []string{addr})
@@ -133,10 +134,10 @@ func (c *readersCmd) appendWithReaders(ctx context.Context, cl *client.Client, a
 	if err != nil {
 		return 0, 0, err
 	}
-	stop, writeResult := c.write(ctx, addr, run)
+	stop, written := c.write(ctx, addr, run)
 	err = beside()
 	stop()
-	w := <-writeResult
+	w := <-written
 	if err = errors.Join(err, w.err); err != nil {
 		return 0, 0, err
 	}

@@ -27,9 +27,9 @@ func Printable(s string) string {
 		case !unsafeRune(r):
 			b.WriteRune(r)
 		case r < 0x20:
-			b.WriteRune(0x2400 + r)
+			b.WriteRune(0x2400 + r) // the pictures ␀ to ␟ are in the order of their characters
 		case r == 0x7f:
-			b.WriteRune(0x2421)
+			b.WriteRune(0x2421) // ␡
 		default:
 			fmt.Fprintf(&b, "<U+%04X>", r)
 		}
