@@ -16,6 +16,9 @@ import (
 
 // Config contains the settings of a node's archive. The zero value is a node without a bucket. The intervals are for
 // tests: the documented time limits hold with their defaults.
+//
+// The bucket holds three kinds of objects that are named here. A pack has the events of many ended runs. A base is a copy of the
+// state, and a log object has a range of Raft entries. Bases and log objects form the continuous backup.
 type Config struct {
 	// Store has the folders of all clusters that use it. If it is nil, the node has no bucket.
 	Store bucket.Store
@@ -60,7 +63,7 @@ type Node struct {
 	// Disk returns the free space of Dir. nil: not known.
 	Disk    func() diskspace.Reading
 	Log     Log
-	Entries backup.Log
+	Entries backup.Log // reads the applied entries of Log, for the continuous backup
 	State   *fsm.Machine
 	// Secure says whether every request to the node needs a credential. nil: not known.
 	Secure *bool

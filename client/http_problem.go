@@ -29,8 +29,8 @@ var (
 // 9457).
 //
 // A Problem without a Code is a response that is not from runlog, usually from a proxy. The client treats it as no
-// response, so the error usually also matches [ErrUnavailable] or [ErrOutcomeUnknown]. It does not if the address seems
-// wrong, or if the request is too large for the proxy.
+// response, so the error also matches [ErrUnavailable] or [ErrOutcomeUnknown]. There are two exceptions, in which the client
+// gives up early: the address seems wrong, or the request is too large for the proxy.
 type Problem struct {
 	Status int    `json:"status"`
 	Code   string `json:"code"`
@@ -95,7 +95,9 @@ func decodeProblem(status int, h http.Header, body []byte) error {
 	}
 	p := &got.Problem
 	p.Status, p.Raw = status, body
-	if p.Code == event.CodeForbidden { // every missing permission has this code, and only one of them is a refusal
+	// Every missing permission has the code "forbidden". DecodeRefusal would take each for [event.AnswerForbidden], which is only
+	// about decisions on interrupts.
+	if p.Code == event.CodeForbidden {
 		return p
 	}
 	if refusal, err := event.DecodeRefusal(p.Code, body); err == nil {

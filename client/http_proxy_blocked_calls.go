@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// When a proxy rejects the calls that create child runs for good (http_proxy_blocked_writes.go), the client must find out whether an
-// earlier attempt has passed. This file asks a node about that, without sending the inputs.
+// In this file, a "call" is a run's request to create a child run. A proxy can permanently reject the HTTP request with such
+// calls, for example because an input is too large (http_proxy_blocked_writes.go). But an earlier attempt may have got through.
+// So this file asks a node which of the children exist, with a request that does not contain the inputs.
 
 // ErrCallInDoubt says that a proxy rejects calls for good, and that an earlier attempt can still create their children. Only the
 // end of the run prevents that, so the calls must not count as failed. It comes with [ErrOutcomeUnknown].
@@ -22,6 +23,9 @@ func unknownCallOutcome(rejection error) error {
 // lookUpCalls finds out which of the calls have a child run already. It sends their keys with the JSON value false as input.
 // An input must be an object, so the node creates no child. For a key whose child exists, it ignores the input, and
 // responds with the state of that call.
+//
+// rejection is the error that stands for the proxy's response. outcomeUnknown says that an earlier attempt may have reached a
+// node. If only some children exist, the other calls are returned as failed with the code too_large.
 func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, outcomeUnknown bool) ([]event.Call, error) {
 	probes := make([]NewCall, len(calls))
 	for i := range calls {
@@ -40,7 +44,7 @@ func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection erro
 		}
 	}
 	if outcomeUnknown && missing > 0 {
-		// An earlier attempt may still create the missing children, and calls have no fence.
+		// An earlier attempt may still be on its way and create the missing children. The client cannot make a node reject it.
 		return nil, unknownCallOutcome(rejection)
 	}
 	if missing == len(states) {

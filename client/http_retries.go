@@ -21,6 +21,7 @@ import (
 // find out what happened.
 func (s *servers) do(ctx context.Context, r *call) (_ *response, err error) {
 	limit := r.remainingWait() + s.retry + transferTime(len(r.body))
+	// Only a limited number of short requests run at once, so the call may have to wait for a slot (http_request_slots.go).
 	if slots := s.short.slotsFor(ctx, r); slots != nil {
 		if limit, err = slots.acquire(ctx, limit); err != nil {
 			return nil, err
@@ -37,18 +38,19 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 	history := attemptHistory{firstServer: s.current.Load(), serverMayWait: r.remainingWait() > 0}
 	for n := 0; ; n++ {
 		server := s.next(history.firstServer, n)
+		// The first attempt of an append can use an open append stream. If that has sent nothing, both results are nil.
 		resp, failed := s.tryFirstAttempt(ctx, n, r, time.Until(until))
 		if resp == nil && failed == nil {
 			resp, failed = s.try(ctx, server, r, time.Until(until))
 		}
 		if failed == nil {
 			s.switchTo(server, n, r, &history)
-			s.ownWrites.add(resp.header)
+			s.ownWrites.add(resp.header) // keep the token of a write, so that later reads see that write
 			resp.repeated = resp.repeated || history.maybeApplied
 			return resp, nil
 		}
 		history.recordFailure(s, failed, len(r.body))
-		failed.err = s.withProxy(server, failed.err)
+		failed.err = s.withProxy(server, failed.err) // name the environment's HTTP proxy, which may be the cause
 		if s.isFinal(failed, n, r) {
 			s.current.Store(server)
 			return nil, history.finalError(failed)
@@ -76,8 +78,11 @@ type attemptHistory struct {
 
 // recordFailure records a failed attempt. If only a proxy keeps responding at every address, it makes the failure final.
 func (h *attemptHistory) recordFailure(s *servers, failed *failure, bodySize int) {
+	// resent: net/http had sent the request once before, on a connection that closed without a response.
 	h.maybeApplied = h.maybeApplied || failed.resent
 	h.stalled = h.stalled || errors.Is(failed.err, errSilent)
+	// proxyStreak counts the responses in a row that come from a proxy. It calls them final for two reasons: the request is too
+	// large for the proxy, or the client's addresses seem wrong.
 	if !h.proxyStreak.final(s, failed.err, h.maybeApplied, bodySize) {
 		return
 	}
@@ -107,6 +112,8 @@ func (h *attemptHistory) finalError(last *failure) error {
 	return last.err
 }
 
+// unknownOutcomeError returns the error of a call that must not be repeated. It names the last attempt's error, unless an
+// earlier one blames the archive or a proxy, and so explains why there was no response (explainsSilence).
 func (h *attemptHistory) unknownOutcomeError(last *failure) error {
 	cause := h.cause
 	if !explainsSilence(cause) {
@@ -123,6 +130,7 @@ func (s *servers) switchTo(server uint32, n int, r *call, history *attemptHistor
 	}
 	// If the call has had to leave its first server, the long polls there may hang, too. Abort them, so that they retry. After a
 	// stall this also applies to the same address, because a proxy there may have chosen another node.
+	// A call that allows the server to wait is such a poll itself, and aborts no others.
 	if !history.serverMayWait && (server != history.firstServer || history.stalled) {
 		s.longPolls.AbortAt(history.firstServer)
 	}

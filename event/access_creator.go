@@ -4,23 +4,28 @@ import "github.com/runlog/runlog/event/encoding"
 
 // Creator names the credential that has created a run in a secure cluster. Its JSON is part of the API.
 type Creator struct {
-	// Key is the id of the key, or of the key that signed the ticket.
+	// Key is the id of the access key, or of the access key that signed the ticket.
 	Key KeyID `json:"key"`
-	// Sub is the subject of a ticket.
+	// Sub is the subject of a ticket, or empty. A ticket is a short-lived credential with a part of the rights of an access key.
 	Sub string `json:"sub,omitempty"`
 }
 
 // Sender is the credential of a command that can create a run. Only secure clusters of [LevelRetries] set it.
 type Sender struct {
 	Creator
-	// Writes says that the credential has write on the run's thread.
+	// Writes says that the credential has the permission "write" for the run's thread.
 	Writes bool
 }
 
-// UnscopedID is a marker value for [CreateRun].LeaseMs, in a command without a holder. It says that the run's id was derived
-// from the Idempotency-Key alone, without the key's scope. From [LevelEndings] on, ids include the scope, so a retry of the
-// request may already have created the run under another id. Apply then rejects the command with [ErrStaleVerdict].
-// The marker has no field of its own, because older nodes must be able to apply the command.
+// UnscopedID is a marker for a run that is created while the cluster is upgraded to [LevelEndings].
+//
+// A run's id can be derived from the request's Idempotency-Key. Below that level, the id depends on this header alone: it is
+// "unscoped". From that level on, it also depends on the header's scope. If a command with an unscoped id were applied after
+// the upgrade, a retry of the request could create a second run under the scoped id. So Apply then rejects a command that has
+// the marker, with [ErrStaleVerdict].
+//
+// The marker is a value of [CreateRun].LeaseMs, which a command without a holder does not use. It has no field of its own,
+// because older nodes must be able to apply the command.
 const UnscopedID = -1
 
 func appendSender(dst []byte, s *Sender) []byte {
@@ -39,6 +44,8 @@ func (w *wireDecoder) sender() *Sender {
 	}
 	return &Sender{Creator{KeyID(w.Text()), w.Text()}, w.Flag()}
 }
+
+// A "signed" kind of command has the encoding of the plain kind, followed by a [Sender]. It has no cryptographic signature.
 
 func decodeSignedAppend(w *wireDecoder) Command {
 	a := decodeAppend(w).(*Append)

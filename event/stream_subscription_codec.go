@@ -7,6 +7,7 @@ import (
 )
 
 // This file has the binary encoding of the commands in stream_subscription_command.go, and of a subscription's configuration.
+// A subscription watches streams. When they have new messages, it starts a "wake", which tells a worker to process them.
 
 // encode writes one of these kinds:
 //
@@ -38,7 +39,7 @@ func decodeUnsubscribe(w *wireDecoder) Command {
 	return Unsubscribe{ID: SubscriptionID(w.Text())}
 }
 
-// encode writes: id; names to add, names to remove: count uvarint, each.
+// encode writes: id; the names to add; the names to remove. Each list begins with its count as a uvarint.
 func (c *LinkStreams) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = appendNames(dst, c.Add)
@@ -77,7 +78,7 @@ func (c *AckWake) encode(dst []byte) []byte {
 
 func decodeAckWake(w *wireDecoder) Command {
 	c := &AckWake{ID: SubscriptionID(w.Text()), Generation: w.Uvarint(), WakeID: w.Text()}
-	for range w.Count(2) {
+	for range w.Count(2) { // an acknowledgement has at least 2 bytes, which limits a damaged count
 		c.Acks = append(c.Acks, Ack{Stream: StreamName(w.Text()), Offset: Offset(w.Uvarint())})
 	}
 	c.Done = w.Byte() != 0
@@ -152,7 +153,7 @@ func appendNames(dst []byte, names []StreamName) []byte {
 }
 
 func (w *wireDecoder) names() []StreamName {
-	n := w.Count(1)
+	n := w.Count(1) // a name has at least 1 byte
 	if n == 0 {
 		return nil
 	}

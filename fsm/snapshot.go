@@ -53,13 +53,14 @@ func (m *Machine) Export(ctx context.Context, w io.Writer) (index uint64, err er
 	if err := m.Flush(ctx); err != nil {
 		return 0, fmt.Errorf("fsm: export: %w", err)
 	}
+	// Hold the store for the whole export, which can take long. ReleaseLong ends the hold.
 	st, err := m.state.HoldStore()
 	if err != nil {
 		return 0, err
 	}
 	defer st.ReleaseLong()
-	begin := func(mt *stored.Meta) error { index = mt.Index; return nil }
-	if err := st.Export(ctx, w, begin); err != nil {
+	noteIndex := func(mt *stored.Meta) error { index = mt.Index; return nil }
+	if err := st.Export(ctx, w, noteIndex); err != nil {
 		return 0, fmt.Errorf("fsm: export: %w", m.state.StopIfDamaged(err))
 	}
 	return index, nil

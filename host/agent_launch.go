@@ -29,14 +29,14 @@ func (c *Config) launchCommand() (Instance, error) {
 	if err != nil {
 		return Instance{}, err
 	}
-	// The host creates the pipe itself. So the agent counts as ended when its process has ended, even if
-	// another process still has the other end open.
-	out, agentEnd, err := os.Pipe()
+	// The host creates the pipe for the output itself, instead of leaving that to cmd. So cmd.Wait returns when the agent's
+	// process has ended, even if a process that the agent has started still has the write end open.
+	out, writeEnd, err := os.Pipe()
 	if err != nil {
 		return Instance{}, err
 	}
-	defer agentEnd.Close()
-	cmd.Stdout = agentEnd
+	defer writeEnd.Close()
+	cmd.Stdout = writeEnd
 	start := c.Start
 	if start == nil {
 		start = (*exec.Cmd).Start

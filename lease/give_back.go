@@ -7,7 +7,8 @@ import (
 )
 
 // A host gives a run back if it cannot continue it, and does not get that run again. This file fails such a run when no
-// other host is left for it.
+// other host is left for it. A run appears here as its [offer], which is its entry among the runs that claims can get. The
+// offer's item is the state of its lease. Times are on the Lessor's clock.
 
 // givenBackCheckEvery is how often the Lessor checks whether a host is left for a ready run that was given back. The first
 // check also waits this long, so that a host that has just started can send its claim.
@@ -29,7 +30,8 @@ func (o *offer) givenBackBy() event.Refusers {
 	return o.dispatch.GivenBack.By
 }
 
-// justGivenBack reports whether the last host of the run has given it back.
+// justGivenBack reports whether the last host of the run has given it back. Each new host raises the epoch, so an equal epoch
+// means that no host has had the run since.
 func (o *offer) justGivenBack() bool {
 	return o.givenBackBy() != "" && o.dispatch.GivenBack.Epoch == o.item.epoch
 }
@@ -38,11 +40,13 @@ func (o *offer) justGivenBack() bool {
 // gracePeriod.
 func (l *Lessor) watchGivenBack(o *offer, gracePeriod time.Duration) {
 	if o != nil && o.givenBackBy() != "" && o.claimable() {
+		// l.start() is the present time. The two times are at and notBefore.
 		l.givenBackChecks = append(l.givenBackChecks, givenBackCheck{o, l.start() + givenBackCheckEvery, l.start() + gracePeriod})
 	}
 }
 
-// dueGivenBack appends the verdicts about runs that were given back, until there are limit verdicts.
+// dueGivenBack runs the checks whose time has come. For each run without a remaining host, it appends to due a verdict, which is
+// a command that fails the run. It stops when due has limit commands. Each check that is still valid is planned again.
 func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration) []event.Command {
 	for len(due) < limit && len(l.givenBackChecks) > 0 && l.givenBackChecks[0].at <= now {
 		next, it := l.givenBackChecks[0], l.givenBackChecks[0].offer.item
@@ -51,6 +55,7 @@ func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration)
 		if it.offer != next.offer {
 			continue // the run has changed since this check was planned
 		}
+		// pending says that a verdict about this run is under way. Until its result is known, the run needs no other deadline.
 		if next.notBefore <= now && !it.pending && l.noHostIsLeft(it.offer) {
 			l.unschedule(it)
 			it.pending = true
@@ -62,14 +67,15 @@ func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration)
 	return due
 }
 
-// noHostIsLeft reports whether all live hosts of a run have given it back. If no host is alive, the run's last host decides.
-// If that host did not give the run back, the run waits for a host as other runs do.
+// noHostIsLeft reports whether all live hosts that could claim a run have given it back. If none is alive, the result is true
+// only if the run's last host has given it back. Otherwise the run waits for a host as other runs do.
 func (l *Lessor) noHostIsLeft(o *offer) bool {
 	// A host is about to get the run, or the agent is paused, and then its runs must not fail.
 	if o.promised != nil || l.readyRuns.settings.Of(o.agent()).Paused {
 		return false
 	}
 	givenBack := o.justGivenBack()
+	// covering yields the groups of hosts whose claims match the run. An instance is one host. It is alive until p.until.
 	for hosts := range l.windowPauses.covering(o) {
 		for instance, p := range hosts.instances {
 			if p.until <= l.now {

@@ -54,7 +54,7 @@ type leaderTransfer struct {
 // transferPollEvery is how often a leader checks how far its transfer has come.
 const transferPollEvery = 2 * time.Millisecond
 
-// leads reports whether Raft says that this node is the leader, even if its leader term has not begun.
+// leads reports whether Raft says that this node is the leader. That is so from the election on, before the node takes writes.
 func (t *leaderTransfer) leads() bool { return t.raft.State() == raft.Leader }
 
 // others returns the other voters.
@@ -170,7 +170,8 @@ const arrivalTimeout = 100 * time.Millisecond
 // bestCandidate returns the voter with the longest log, or nil if none responds. The entry that this node could not write
 // may be on its way to them. bestCandidate waits for it, because a voter that gets it would not elect one that lacks it.
 func (t *leaderTransfer) bestCandidate(ctx context.Context, voters []raft.Server) (next *raft.Server) {
-	// sent is the last entry that followers may get although it is not on this node's disk. 0: there is none.
+	// A leader can send an entry while it still writes it. sent is the index of the last such entry that is not on this node's
+	// disk, or 0 if there is none. longest is the highest last index that a voter has reported.
 	var sent, longest uint64
 	if t.early != nil {
 		sent = t.early.Unwritten()

@@ -90,6 +90,7 @@ func (l *lessorClient) renew(ctx context.Context, renewals []Renewal) ([]RenewRe
 
 // renewOnce is one attempt.
 func (l *lessorClient) renewOnce(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
+	// leaderTerm is set only while this node is the leader. Its own lessor then has the leases.
 	if lt := l.leadership.leaderTerm.Load(); lt != nil {
 		return l.lessor.renew(ctx, lt, renewals)
 	}
@@ -186,13 +187,14 @@ func (l *lessorClient) expiring(ctx context.Context, within time.Duration) ([]le
 	return reply.Runs, err
 }
 
+// expiring is the leader's side of [Node.Expiring]. It fails until the lessor has loaded the leases for the leader term lt.
 func (l *lessor) expiring(lt *leaderTerm, within time.Duration) ([]lease.Expiring, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.servedTerm != lt {
 		return nil, errNotReady
 	}
-	l.updateCore()
+	l.updateCore() // core has the table of leases. Bring its clock and its leases up to date
 	return l.core.Expiring(within), nil
 }
 

@@ -16,20 +16,20 @@ func (n *Node) Close() error {
 }
 
 func (n *Node) shutdown() error {
-	led := n.leaderTransfer.leads()
+	wasLeader := n.leaderTransfer.leads()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*n.cfg.ElectionTimeout)
 	if err := n.leaderTransfer.transfer(ctx); err != nil {
 		n.logger.Warn("closing without handing over leadership", "error", err)
 	}
 	cancel()
-	n.stop()
+	n.stop() // ends the background loops
 	// Raft may leave futures without a result when it shuts down. So everything that waits for one must end first.
 	if !n.committer.drain() {
 		n.logger.Error("closing with proposals in flight")
 	}
 	// Keep the connections open while followers still forward commands to this node. They then get a clear rejection instead of
 	// an unknown outcome.
-	if led {
+	if wasLeader {
 		n.leaderTransfer.awaitNewLeader()
 	}
 	close(n.abort)
@@ -99,7 +99,7 @@ type closeSignals struct {
 }
 
 // await waits for a result of Raft, which may not come when Raft shuts down.
-func (e closeSignals) await(ctx context.Context, f raft.Future) error {
+func (s closeSignals) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
 	select {
@@ -107,7 +107,7 @@ func (e closeSignals) await(ctx context.Context, f raft.Future) error {
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-e.abort:
+	case <-s.abort:
 		return ErrClosed
 	}
 }

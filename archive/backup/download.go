@@ -21,17 +21,18 @@ const (
 	downloadPause    = 250 * time.Millisecond
 )
 
-// downloads copies objects into a directory. A replay first downloads all that it needs, because the leader can delete
-// objects during a long replay.
+// downloads copies objects of the backup into a directory. A restore first downloads all that it needs, and only then replays
+// the log, because the leader can delete objects during a long replay.
 type downloads struct {
 	store bucket.Store
 	dir   string
 }
 
-// path returns the file of an object. The names of bases and of log objects never coincide.
+// path returns the file of an object. The last part of the key is enough: the names of bases (copies of the state) and of log
+// objects (ranges of Raft entries) never coincide.
 func (d downloads) path(key string) string { return filepath.Join(d.dir, path.Base(key)) }
 
-// fetch downloads the objects that are not in the directory yet. A missing object is no error here.
+// fetch downloads the objects that are not in the directory yet. A missing object is no error here: open reports it later.
 func (d downloads) fetch(ctx context.Context, keys []string) error {
 	return inParallel(ctx, keys, func(ctx context.Context, key string) error {
 		if _, err := os.Stat(d.path(key)); err == nil {

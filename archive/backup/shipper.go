@@ -27,7 +27,7 @@ type State interface {
 	StateHash() (index, hash uint64)
 	// WaitApplied returns nil when the entry at index is applied.
 	WaitApplied(ctx context.Context, index uint64) error
-	// Base writes the state as of the call, or a later one, without the events that are in packs.
+	// Base writes a copy of the state as of the call, or a later one. It leaves out the events that are in the archive already.
 	Base(ctx context.Context, w io.Writer, secure *bool) error
 }
 
@@ -62,10 +62,11 @@ type Shipper struct {
 	logs     *logShipper
 	// basesLock is held while a base is written, and while the whole backup is listed or pruned.
 	basesLock contextLock
-	// readBase is the last base whose header was read, and readBaseAt its log time. basesLock protects them.
+	// readBase and readBaseAt cache the last base whose header was read, and its log time, so that each header is downloaded only
+	// once. basesLock protects them.
 	readBase    object
 	readBaseAt  event.Time
-	repairPause retryPause
+	repairPause retryPause // the backoff of repairGaps, after a base could not be written
 }
 
 // New returns a shipper. It sends no request.

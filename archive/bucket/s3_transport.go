@@ -80,8 +80,9 @@ func newWatchedTransport(secure bool, stall time.Duration) (*http.Transport, err
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = idleConnections
+	// The deadline of watchedConn also runs while a connection is idle. So close an idle one well before that deadline.
 	transport.IdleConnTimeout = min(stall, stallTime) * 3 / 4
-	transport.ResponseHeaderTimeout = 0
+	transport.ResponseHeaderTimeout = 0 // no limit: watchedConn limits the wait for the response
 	dialer := net.Dialer{Timeout: min(stall, stallTime)}
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dialer.DialContext(ctx, network, address)

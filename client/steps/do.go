@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Option changes how a step runs: [NoRepeat] or [WithTimeout].
+// Option changes how a step runs: [NoRepeat] or [WithTimeout]. Its number is either NoRepeat, or a timeout in nanoseconds.
 type Option int64
 
 // NoRepeat says that a step must not run again if its host was lost in it. The step then fails with an [Error] that
@@ -20,8 +20,8 @@ const NoRepeat Option = 1
 // and does not call fn.
 //
 // A step is found by its name and by how often this name was used before. The name of a step inside another step counts
-// only there. Steps that run at the same time need different names. On a new host, fn starts only when the caller has
-// repeated all calls of the earlier hosts; see [ErrDiverged].
+// only there. Steps that run at the same time need different names. After a takeover, fn starts only when the code that
+// calls Do has again called all steps that it called on the earlier hosts; see [ErrDiverged].
 //
 // The result is stored with encoding/json, which drops unexported fields. The caller gets the decoded value, also the
 // first time. A number in an interface is a float64, unless that would change an integer. Then it is an int64, a uint64
@@ -39,9 +39,10 @@ func Do[T any](ctx context.Context, name string, fn func(context.Context, *Step)
 //
 // If the step fails or is interrupted, the call gets the text of the [*Error] as its result. Give the model that text.
 //
-// An effect belongs to the call, not to the run. If a run has begun this tool after an approval and then failed, the user
-// is asked again. In the next run, a tool that has finished returns its result, and fn is not called. A tool that was
-// cut off runs again with the same key if the decision is the same. After another decision, it fails with [ErrInterrupted].
+// A tool's effect belongs to its call, also across runs. Suppose that a user approves a call, and the run begins the tool and
+// then fails. The user is asked again, and a new run reaches the same call. If the tool had finished, Tool returns its result
+// and does not call fn. If the tool was cut off and the user has decided as before, it runs again with the same idempotency key.
+// After another decision, it fails with [ErrInterrupted].
 func Tool[T any](ctx context.Context, callID string, fn func(context.Context, *Step) (T, error), options ...Option) (T, error) {
 	if callID == "" {
 		return *new(T), errors.New("steps: a tool needs the id of its call")
@@ -54,36 +55,39 @@ const toolPrefix = "tool:"
 
 // performNext numbers the name, applies the options, and performs the step. callID is empty unless the step is a tool.
 func performNext[T any](ctx context.Context, name, callID string, fn func(context.Context, *Step) (T, error), options []Option) (T, error) {
-	t, err := nextStepCall(ctx, name)
+	step, err := nextStepCall(ctx, name)
 	if err != nil {
 		return *new(T), err
 	}
-	t.callID, t.mayRepeat, t.timeout = callID, !slices.Contains(options, NoRepeat), timeoutOf(options)
-	return perform(ctx, t, fn)
+	step.callID, step.mayRepeat, step.timeout = callID, !slices.Contains(options, NoRepeat), timeoutOf(options)
+	return perform(ctx, step, fn)
 }
 
 // perform returns the result of a step that has a function. It runs fn unless the step has a stored outcome.
-func perform[T any](ctx context.Context, t stepCall, fn func(context.Context, *Step) (T, error)) (T, error) {
-	return resultOf[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
-		return t.attempts(ctx, begin, encoded(t, fn))
+func perform[T any](ctx context.Context, step stepCall, fn func(context.Context, *Step) (T, error)) (T, error) {
+	return resultOf[T](ctx, step, func(ctx context.Context, step stepCall, begin record) (record, error) {
+		return step.attempts(ctx, begin, encoded(step, fn))
 	})
 }
 
-// resultOf returns the decoded outcome of a step of any kind. It calls do only if no outcome is stored.
-func resultOf[T any](ctx context.Context, t stepCall, do body) (result T, err error) {
-	defer watchName(ctx, t)()
-	r, err := t.finish(ctx, do)
+// resultOf returns the decoded outcome of a step of any kind. It calls do only if no outcome is stored. do gets the record that
+// marks the start of the step, and returns the record with its outcome.
+func resultOf[T any](ctx context.Context, step stepCall, do body) (result T, err error) {
+	// Warn if a parallel step has the same name. The watch begins here, and ends on return.
+	defer watchName(ctx, step)()
+	r, err := step.finish(ctx, do)
 	if err != nil {
 		return result, err
 	}
-	r.Step = t.name() // an earlier run can have had another name for it
-	t.outer.recordOutcome(r.Step)
-	value, err := r.outcome(t.callID != "")
+	r.Step = step.name() // the record can come from an earlier run, in which the step had another name
+	// The calling scope notes which step has returned to it last, for the reasons of cancels (cancel_reasons.go).
+	step.outer.recordOutcome(r.Step)
+	value, err := r.outcome(step.callID != "")
 	if err != nil {
 		return result, err
 	}
 	if err := decodeResult(value, &result); err != nil {
-		return *new(T), fmt.Errorf("steps: the stored result of %s has another type: %w", t.name(), err)
+		return *new(T), fmt.Errorf("steps: the stored result of %s has another type: %w", step.name(), err)
 	}
 	return result, nil
 }
@@ -94,7 +98,7 @@ type work func(context.Context, *Step) (json.RawMessage, error)
 // encoded wraps fn so that it returns JSON. If the result cannot be encoded, or no host could decode it, the wrapper returns
 // no error, because fn has had its effect and must not be retried. It records a fault in the Step instead, and the step
 // then fails with [ErrResultNotStored].
-func encoded[T any](t stepCall, fn func(context.Context, *Step) (T, error)) work {
+func encoded[T any](step stepCall, fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		result, err := fn(ctx, s)
 		if err != nil {
@@ -104,7 +108,8 @@ func encoded[T any](t stepCall, fn func(context.Context, *Step) (T, error)) work
 		if err != nil {
 			s.add(fmt.Errorf("the result cannot be stored as JSON: %w", err))
 		}
-		checkFields(t, reflect.TypeOf(result), value)
+		// Warn if JSON has dropped all fields of the result, as it does with unexported ones.
+		checkFields(step, reflect.TypeOf(result), value)
 		return value, nil
 	}
 }

@@ -15,11 +15,12 @@ const maxDeltaBytes = 64 << 10
 // maxDeltas limits the deltas that wait for an append.
 const maxDeltas = event.MaxBatchEvents / 2
 
-// liveText streams the messages and the progress of one attempt. Text that arrives during an append shares the next one.
-// One goroutine at a time (send) appends the queue. Writers block while the queue is full.
+// liveText streams the messages and the progress of one attempt of a step. A [span] identifies each message. Text that arrives
+// during an append shares the next one. One goroutine at a time (send) appends the queue, which is the field waiting. Writers
+// block while the queue is full.
 type liveText struct {
 	writer *runWriter
-	muted  bool // drop the messages, and stream only progress. It is set for the steps of a summary
+	muted  bool // drop the messages, and stream only progress. It is set for the steps that summarize a long chat
 
 	mu      sync.Mutex
 	changed sync.Cond // signalled when waiting is taken, and when sending becomes false
@@ -119,7 +120,8 @@ func (l *liveText) afterFirst(f func()) {
 	l.first = f
 }
 
-// callFirst calls the function of afterFirst. The caller holds the mutex.
+// callFirst removes the function of afterFirst, waits until the queue is stored, and calls the function. The caller holds the
+// mutex.
 func (l *liveText) callFirst() {
 	first := l.first
 	for l.first = nil; l.sending; {

@@ -5,6 +5,8 @@ import (
 	"sync"
 )
 
+// Below, ids.reasoning(false) returns the current reasoning message. ids.reasoning(true) also ends it: see [messageIDs].
+
 // Reasoning is like [Step.Text] for the step's reasoning message.
 func (s *Step) Reasoning(delta string) {
 	if delta != "" {
@@ -20,7 +22,7 @@ func (s *Step) SignReasoning(signature string) {
 		return
 	}
 	message := s.ids.reasoning(true)
-	s.live.begin(message, nil)
+	s.live.begin(message, nil) // a block without text has not begun its message yet
 	s.Emit(encode(fields{"type": "REASONING_ENCRYPTED_VALUE", "subtype": "message", "entityId": message.id, "encryptedValue": signature}))
 }
 
@@ -28,7 +30,7 @@ func (s *Step) SignReasoning(signature string) {
 func (s *Step) RedactedReasoning(data string) {
 	// End the current reasoning message first, so that earlier reasoning without a signature stays a message of its own.
 	s.ids.reasoning(true)
-	// All packages store the data where the AI SDK has it.
+	// The data goes into the message's metadata, where the AI SDK has it. The JavaScript and Python packages do the same.
 	s.live.begin(s.ids.reasoning(true), fields{"ai-sdk": fields{"providerMetadata": fields{"anthropic": fields{"redactedData": data}}}})
 }
 

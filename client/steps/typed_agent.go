@@ -21,9 +21,10 @@ type TypedAgent[In, Out any] event.AgentName
 // Agent returns an agent that gives fn its input, and passes its result to [Return]. An input that does not fit fails the run
 // before its first step.
 //
-// In a run that resumes an interrupt, the input also has the fields of the first input that it lacks, except messages.
-// Whoever resumes can replace them, so take amounts and recipients from [TypedAgent.FirstInput]. If the first run is
-// deleted, they have their zero values, and the host logs a warning.
+// A run that resumes an interrupt usually has only the decisions as its input. So fn also gets the missing fields from the
+// input of the first run, except messages. A field of the resuming run takes precedence, so whoever resumes can replace any
+// value. Take amounts and recipients from [TypedAgent.FirstInput] instead. If the first run is deleted, the missing fields have
+// their zero values, and the host logs a warning.
 func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, input In) (Out, error)) Agent {
 	return func(ctx context.Context, run event.Run) error {
 		var input In

@@ -14,14 +14,16 @@ import (
 
 var errAbandoned = errors.New("steps: the function that has begun this wait has returned")
 
-// wait is a step that waits for a time, a message or a child. The step parks it, which blocks the step. The execution's
-// [waiter] ends the parked waits one after another: it closes over, the step stores its result and calls settle, and then the
-// next wait follows. So the results are stored in the order in which the waits have ended.
+// wait is a step that waits for a time, a message or a child run. The step "parks" the wait: it registers the wait, and blocks.
+//
+// One goroutine of the execution, the [waiter], ends the parked waits one after another. It closes the channel over, and the
+// step then stores its result and calls settle. Only then does the waiter end the next wait. So the results are stored in the
+// order in which the waits have ended.
 type wait struct {
 	until   event.Time // on the clock of the execution. 0: none
 	message bool       // it waits for a message in the run's inbox
 	key     string     // the key of the call whose child it waits for, or empty
-	retries bool       // it is a step between two attempts. Such a step goes on when the function around it returns
+	retries bool       // it is the pause between two attempts of a step. It outlasts the function that has called the step
 
 	// The following are set by park.
 	ctx       context.Context
@@ -66,12 +68,13 @@ func (w *wait) unwanted() bool {
 func (t stepCall) park(ctx context.Context, w *wait) error {
 	x := t.outer.execution
 	deadline, _ := ctx.Deadline()
-	ofHost, _ := x.writer.ctx.Deadline()
+	hostDeadline, _ := x.writer.ctx.Deadline()
 	w.ctx, w.scope, w.over, w.settled = ctx, t.outer, make(chan struct{}), make(chan struct{}, 1)
 	// The run must stay if the wait is inside another step, whose function would have to run again. It must also stay if the
 	// agent has given ctx a deadline of its own, which would begin again on the next host.
-	w.needsHost = t.outer.parent != nil || !deadline.Equal(ofHost)
-	// In a crash test, the run always stays. A release would call the agent again, and show its mistakes without a crash.
+	w.needsHost = t.outer.parent != nil || !deadline.Equal(hostDeadline)
+	// In a crash test (probe), the run always stays. After a release, the agent would be called again from its start, so its
+	// mistakes would show although the test has not crashed it.
 	w.needsHost = w.needsHost || x.probe != nil
 	t.reach(probe.Waits)
 	x.openSteps.park(w)
@@ -79,6 +82,8 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	t.resumed()
 	x.startWaiter()
 
+	// The wait is given up when the function that has called the step returns. For a pause between attempts, the channel stays
+	// nil, so its case never fires.
 	var returned <-chan struct{}
 	if !w.retries {
 		returned = t.outer.returned
@@ -97,7 +102,8 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	x.openSteps.unpark(w)
 	w.settle()
 	if ctx.Err() != nil && !t.outer.expired() {
-		// The agent goes on working, so the run needs its concurrency slots back. If that fails, stopped reports it below.
+		// The run may have yielded its concurrency slots for the wait. The agent now goes on working, so it needs them back.
+		// reacquire fails only if the work has stopped, and t.outer.stopped below returns that error.
 		_ = x.yielding.reacquire()
 	}
 	return cmp.Or(t.outer.stopped(), t.outer.abandoned(ctx))
@@ -133,8 +139,9 @@ func (ws waits) awaited() (a client.Awaited, until event.Time) {
 	return a, until
 }
 
-// competitors is for a wait w whose time is over. It returns what the other waits wait for. A message or a child may have come
-// before that time, although the host's long poll has not reported it yet. The result is empty if w has not ended by its time.
+// competitors returns the messages and children that may have come before the timer of w was due, although the host's long
+// poll has not reported them yet. These are the ones that the other waits wait for. w must be over. If a message or a child has
+// ended w, and not its timer, the result is empty.
 func (ws waits) competitors(w *wait) (a client.Awaited) {
 	if !w.call.Ended && w.messageAt == 0 {
 		a, _ = slices.DeleteFunc(slices.Clone(ws), func(other *wait) bool { return other == w || other.unwanted() }).awaited()
@@ -169,8 +176,9 @@ func (ws waits) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 	}
 }
 
-// finishInDrain reports whether a drain should let one of the waits finish, so that the step around it can finish, too. That is
-// so inside a step with NoRepeat, which could not run again. Inside any other step, the wait must be over, or end within keepFor.
+// finishInDrain reports whether a host that is shutting down (a drain) should let one of the waits finish, so that the step
+// around it can finish, too. That is so inside a step with NoRepeat (scope.once), which could not run again. Inside any other
+// step, the wait must be over, or end within keepFor.
 func (ws waits) finishInDrain() bool {
 	return slices.ContainsFunc(ws, func(w *wait) bool {
 		soon := w.scope.execution.clock.after(keepFor)

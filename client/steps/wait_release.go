@@ -30,16 +30,18 @@ func (*departure) Is(target error) bool { return target == ErrWaiting }
 const (
 	// keepFor is the longest wait for which a host keeps a run.
 	keepFor = 5 * time.Second
-	// lingerFor replaces settleFor if a goroutine has got a result and has called no step since.
+	// lingerFor is how long a run must be quiet before it leaves, if a goroutine has got a result and has called no step since.
+	// That goroutine may still work on the result. Otherwise the much shorter settleFor is enough.
 	lingerFor = time.Second
-	// fewSteps is the longest replay that is cheap enough to repeat after each child. A run that has replayed more steps
-	// stays on its host for a while (ClaimedRun.Stay) when it waits for children.
+	// A run that is released while it waits for children is replayed each time that one of them ends. fewSteps is the number of
+	// steps up to which that is cheap enough. A run that has replayed more stays on its host for a while (ClaimedRun.Stay).
 	fewSteps = 50
 )
 
 // waitingRun describes a run in which all open steps wait.
 type waitingRun struct {
 	// The host cannot see goroutines that work outside steps. So the run leaves only after a time in which no step begins or ends.
+	// quiet is the time since a step has last begun or ended, and neededQuiet is how long that must be.
 	quiet, neededQuiet time.Duration
 
 	movable       bool // the run can wait without a host. It must be from a claim, because only a claim brings it back
@@ -99,16 +101,18 @@ func (r waitingRun) decide() releaseDecision {
 func (x *execution) depart(ctx context.Context, d *departure) error {
 	until := d.until
 	if until != 0 {
-		// The cluster accepts a time of at most 400 days ahead, here with an hour of margin. After that, the next host sleeps again.
+		// The cluster accepts a time of at most 400 days ahead (MaxStartMs). So limit until to now, minus an hour of margin, plus
+		// those days. After that, the next host sleeps again. toLog converts from the execution's clock to the cluster's.
 		until = x.clock.toLog(min(until, x.clock.after(-time.Hour)+event.MaxStartMs))
 	}
-	for unknown := false; ; {
+	for maybeReleased := false; ; {
 		err := x.handle.ReleaseUntil(ctx, until, d.awaited)
-		unknown = unknown || errors.Is(err, client.ErrOutcomeUnknown)
-		// An attempt without a response may have released the run, and a claim may have got it since. The retry then finds the
-		// run lost. If this host has claimed it again, it has ended the context of this work with the same error.
-		woken := unknown && (isLost(err) || isLost(context.Cause(x.hostCtx)))
-		if err == nil || woken {
+		maybeReleased = maybeReleased || errors.Is(err, client.ErrOutcomeUnknown)
+		// An attempt without a response may have released the run, and a host may have claimed it since. That is a success, which
+		// shows in one of two ways. The retry finds the lease lost. Or this same host has claimed the run again, and has ended
+		// the context of the old work (hostCtx) with that error.
+		claimedAgain := maybeReleased && (isLost(err) || isLost(context.Cause(x.hostCtx)))
+		if err == nil || claimedAgain {
 			return fmt.Errorf("%w: %w", client.ErrReleased, d)
 		}
 		if !isTransient(err) || x.config.draining() || sleep.For(x.hostCtx, retryPause) != nil {

@@ -76,20 +76,20 @@ func (c *devCmd) temporaryConfig(dir string, l net.Listener, t *cli.Terminal) se
 		DiskLowBytes: 64 << 20, DiskFullBytes: 32 << 20,
 		Origins: c.Origins, WebhookAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
 		Version:   web.Version(),
-		AdjustAPI: warnOfIgnored(textLogger(t.Err)),
+		AdjustAPI: warnOfIgnored(textLogger(t.Err)), // logs the unknown names in requests, which the node ignores
 		Logger:    slog.New(slog.NewTextHandler(t.Err, &slog.HandlerOptions{Level: slog.LevelError})),
 	}
 }
 
 // awaitTemporary waits until a node is ready. It returns false if ctx ends first.
 func awaitTemporary(ctx context.Context, url string) bool {
-	direct := http.Transport{DisableKeepAlives: true}
+	withoutProxy := http.Transport{DisableKeepAlives: true}
 	for ; ctx.Err() == nil; _ = sleep.For(ctx, 2*time.Millisecond) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
 		if err != nil {
 			return false
 		}
-		if res, err := direct.RoundTrip(req); err == nil {
+		if res, err := withoutProxy.RoundTrip(req); err == nil {
 			res.Body.Close()
 			if res.StatusCode == http.StatusOK {
 				return true

@@ -30,6 +30,7 @@ func (c *replayCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	// A file is checked in full before the first write. A pipe can be read only once, so its invalid lines show during the replay.
 	if err := in.Check(); err != nil {
 		in.Close()
 		return fmt.Errorf("%w; nothing was written", err)

@@ -52,6 +52,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		if r, err = c.change(r); err != nil {
 			return err
 		}
+		// On a terminal, ask first if the new maximum age would delete runs that were kept so far.
 		if !c.Yes && cli.IsKeyboard(t.In) {
 			if err := confirmMaxAge(ctx, t, cl, before, r); err != nil {
 				return err

@@ -9,6 +9,9 @@ import (
 // A replay and the stored log are compared event by event. This file parses an event of either side into an item, which
 // says how far the event may move. A "text" is the joined deltas of one message, reasoning or tool call. A "chunk stream"
 // is such a text that is sent as *_CHUNK events, without START and END.
+//
+// A replay can divide its texts into other deltas than the log, so deltas may move. CUSTOM and RAW events are "live", and
+// may be missing. All other events are "strict": both sides must have them in the same order.
 
 // class says how an event is aligned.
 type class uint8
@@ -28,14 +31,15 @@ type item struct {
 	fields      []jsonField
 	class       class
 	lane        string // the id of the event's subagent; empty: the run's own agent
-	opens       bool   // a chunk that opens its stream: it has a strict part and a delta
+	opens       bool   // the first chunk of a stream. It counts both as a START, which is strict, and as a delta
 	orphanChunk bool   // a chunk without a stream
 
 	// key names the text to which the delta belongs. It contains the id of the message or call.
 	// Its first letter says which: "m" a message, "r" its reasoning, "t" a tool call.
 	key string
-	// body is the delta as written in the JSON. text is the same delta in the normal form of [units], in which texts are
-	// compared. done is how many bytes of text the log already has.
+	// body is the delta as written in the JSON, with its escapes. text is the same delta in the form in which texts are compared:
+	// without escapes, and with each UTF-16 unit encoded separately (see [units]). done is how many bytes at the start of text
+	// the log already has.
 	body []byte
 	text []byte
 	done int
@@ -49,7 +53,7 @@ type item struct {
 	// strictMatched is set when the log's strict event has matched this one. For a chunk that opens its stream, the delta
 	// is then still left to compare.
 	strictMatched bool
-	// seq numbers strict stored items.
+	// seq is the position of a stored strict item among the log's strict events, from 1. It tells which live events come before.
 	seq uint64
 }
 
@@ -112,7 +116,7 @@ func (it *item) rest() event.Event {
 // liveHash returns a hash that identifies a CUSTOM or RAW event.
 func (it *item) liveHash() event.IDHash {
 	dst := append(make([]byte, 0, len(it.event.Raw)+8), byte(it.typ))
-	// Each compared field adds "+" and its value, or "-" if it is absent.
+	// compared lists the fields that must be equal for each type. Each of them adds "+" and its value, or "-" if it is absent.
 	for _, f := range compared[it.typ] {
 		if v := valueOf(it.fields, f.name); v != nil {
 			dst = appendNormal(append(dst, '+'), v)

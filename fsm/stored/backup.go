@@ -56,7 +56,7 @@ type BackupInfo struct {
 	Digest uint64 `json:"-"`
 	// Keys are the access keys in the state. They are not part of the header, and only a restore sets them.
 	Keys []*event.Key `json:"-"`
-	// ArchivedRuns is the number of runs whose events are not in the backup, but in packs. Only a restore sets it.
+	// ArchivedRuns is the number of runs whose events are not in the backup, but in the archive. Only a restore sets it.
 	ArchivedRuns uint64 `json:"-"`
 	// OpenRuns is the number of runs that have not ended, and Paused is [event.Agents.Paused]. Only a restore sets them.
 	OpenRuns uint64 `json:"-"`
@@ -108,6 +108,7 @@ func (b *backupWriter) Write(p []byte) (int, error) {
 }
 
 func (b *backupWriter) header(mt *Meta, level uint64, secure *bool) error {
+	// mt.Names counts the run ids that are in use.
 	h, err := json.Marshal(BackupInfo{
 		Format: backupFormat, ClusterID: mt.ClusterID, Index: mt.Index, Term: mt.Term, LogTime: int64(mt.Now),
 		StateHash: fmt.Sprintf("%016x", mt.StateHash), Level: level, Runs: mt.Names, Secure: secure,
@@ -199,24 +200,25 @@ func OpenBackup(f *os.File) (info BackupInfo, export io.Reader, err error) {
 	if digest.Sum64() != binary.BigEndian.Uint64(trailer[16:]) {
 		return bad("the backup's checksum does not match")
 	}
-	head := make([]byte, len(backupMagic)+4)
-	if _, err := f.ReadAt(head, 0); err != nil {
+	// lead is what comes before the header: the magic, and the header's length.
+	lead := make([]byte, len(backupMagic)+4)
+	if _, err := f.ReadAt(lead, 0); err != nil {
 		return info, nil, err
 	}
-	n := int64(binary.BigEndian.Uint32(head[8:]))
+	headerSize := int64(binary.BigEndian.Uint32(lead[8:]))
 	// The checksum is correct, so a header that cannot be read is no damage. It comes from a newer version.
-	if string(head[:8]) != backupMagic || n > maxHeaderSize || int64(len(head))+n > size-trailerBytes {
+	if string(lead[:8]) != backupMagic || headerSize > maxHeaderSize || int64(len(lead))+headerSize > size-trailerBytes {
 		return info, nil, errBackupVersion
 	}
-	h := make([]byte, n)
-	if _, err := f.ReadAt(h, int64(len(head))); err != nil {
+	headerJSON := make([]byte, headerSize)
+	if _, err := f.ReadAt(headerJSON, int64(len(lead))); err != nil {
 		return info, nil, err
 	}
-	if err := json.Unmarshal(h, &info); err != nil || info.Format != backupFormat {
+	if err := json.Unmarshal(headerJSON, &info); err != nil || info.Format != backupFormat {
 		return info, nil, errBackupVersion
 	}
 	info.Digest = digest.Sum64()
-	begin := int64(len(head)) + n
+	begin := int64(len(lead)) + headerSize
 	return info, io.NewSectionReader(f, begin, size-trailerBytes-begin), nil
 }
 

@@ -15,13 +15,15 @@ import (
 // An erasure removes the content of deleted runs and streams from all files of a node. This file finds the keys that can still
 // have such content, and the forks that keep it alive. A fork is a stream that reads its first records from a run or another stream.
 
-// contentKinds are the kinds of a log's keys whose values can contain what clients have written.
+// contentKinds are the kinds of keys whose values can contain what clients have written to a log. Here, a "log" is a run or a
+// stream. The kind of a key is its first byte.
 var contentKinds = [...]byte{KeySegment, KeyMerged, KeyMetadata, KeyCheckpoint, KeySpan, KeyProducer}
 
 // EachDeletedContent calls f with every key whose value can have content of a deleted run or stream, except the records
 // that forks read. It reads all keys of these kinds, and does not rely on the marks by which the background sweep finds deleted
 // logs. So it also finds keys that Badger has brought back after their removal. f can keep the key.
 func EachDeletedContent(ctx context.Context, txn *badger.Txn, f func(key []byte) error) error {
+	// logs.has reports whether a key is left over from a deleted log, and no fork reads it. For these kinds, it needs no value.
 	logs := newLeftovers(txn)
 	defer logs.close()
 	for _, kind := range contentKinds {
@@ -41,6 +43,7 @@ func eachOfShortenedThreads(ctx context.Context, txn *badger.Txn, kind byte, f f
 	threads := badgerdb.NewCursor(txn, keyThreadHead)
 	defer threads.Close()
 	return eachKeyIf(ctx, txn, kind, func(key []byte) (bool, error) {
+		// The 16 bytes after the key's kind are the fingerprint of the thread's id.
 		value, found, err := threads.LookUp(ThreadHeadKey(Fingerprint(key[1:17])))
 		if !found {
 			return false, err
@@ -105,6 +108,7 @@ func deletedSources(txn *badger.Txn) (map[StreamID]bool, error) {
 	defer logs.close()
 	deleted := make(map[StreamID]bool)
 	err := badgerdb.Scan(txn, []byte{KeySource}, func(key, _ []byte) error {
+		// lookUp sets logs.deleted and logs.forked for this source. forked says that forks still read it.
 		err := logs.lookUp(LogOfKey(key))
 		if logs.deleted && logs.forked {
 			deleted[LogOfKey(key)] = true

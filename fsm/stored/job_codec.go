@@ -4,8 +4,10 @@ import "github.com/runlog/runlog/event"
 
 // This file has the stored form of the last part of a run's head. An [event.Job] has the run's options for the queue, such as its
 // priority. An [event.GivenBack] lists the hosts that have given the run back, because their code does not fit its step records.
+// Both are fields of the run's [event.Dispatch], which is all that decides which host gets the run, and when.
 
-// A head of [headVersionJob] ends with these bits, and then with the values that they name. The bits are stored.
+// A head of [headVersionJob] ends with these bits, and then with a value for each set bit except jobKeepsWaiting: see
+// [encodeJob]. The bits are stored, so their order must stay.
 const (
 	jobKeepsWaiting = 1 << iota
 	jobHasPriority
@@ -19,19 +21,19 @@ const (
 var priorities = []event.Priority{event.PriorityLow, event.PriorityNormal, event.PriorityHigh}
 
 // hasJob reports whether a dispatch needs [headVersionJob].
-func hasJob(d *event.Dispatch) bool { return d != nil && jobBits(d) != 0 }
+func hasJob(dispatch *event.Dispatch) bool { return dispatch != nil && jobBits(dispatch) != 0 }
 
-func jobBits(d *event.Dispatch) (bits uint64) {
-	if d.KeepWaiting {
+func jobBits(dispatch *event.Dispatch) (bits uint64) {
+	if dispatch.KeepWaiting {
 		bits |= jobKeepsWaiting
 	}
-	if d.Priority != "" {
+	if dispatch.Priority != "" {
 		bits |= jobHasPriority
 	}
-	if d.ScheduledAt != 0 {
+	if dispatch.ScheduledAt != 0 {
 		bits |= jobIsScheduled
 	}
-	if d.GivenBack != (event.GivenBack{}) {
+	if dispatch.GivenBack != (event.GivenBack{}) {
 		bits |= jobWasGivenBack
 	}
 	return bits
@@ -41,16 +43,17 @@ func jobBits(d *event.Dispatch) (bits uint64) {
 //
 // Layout: bits uvarint (keepWaiting, has a priority, is scheduled, was given back); [priority u8 (0 low, 1 normal, 2
 // high)]; [scheduledAt varint]; [instances bytes; epoch uvarint; message str; since varint; failed flag].
-func encodeJob(e *Encoder, d *event.Dispatch) {
-	bits := jobBits(d)
+// instances is GivenBack.By, the ids of the hosts.
+func encodeJob(e *Encoder, dispatch *event.Dispatch) {
+	bits := jobBits(dispatch)
 	e.Uvarint(bits)
 	if bits&jobHasPriority != 0 {
-		e.Byte(NumberOf(priorities, d.Priority))
+		e.Byte(NumberOf(priorities, dispatch.Priority))
 	}
 	if bits&jobIsScheduled != 0 {
-		e.Varint(int64(d.ScheduledAt))
+		e.Varint(int64(dispatch.ScheduledAt))
 	}
-	if g := &d.GivenBack; bits&jobWasGivenBack != 0 {
+	if g := &dispatch.GivenBack; bits&jobWasGivenBack != 0 {
 		e.Text(string(g.By))
 		e.Uvarint(uint64(g.Epoch))
 		e.Text(g.Message)
@@ -59,24 +62,24 @@ func encodeJob(e *Encoder, d *event.Dispatch) {
 	}
 }
 
-func decodeJob(d *Decoder, v *event.Dispatch) {
+func decodeJob(d *Decoder, dispatch *event.Dispatch) {
 	bits := d.Uvarint()
 	// A head has this part only if a bit is set.
 	if bits == 0 || bits >= jobBitsEnd {
 		d.Fail()
 	}
-	v.KeepWaiting = bits&jobKeepsWaiting != 0
+	dispatch.KeepWaiting = bits&jobKeepsWaiting != 0
 	if bits&jobHasPriority != 0 {
-		v.Priority = readEnum(d, priorities)
+		dispatch.Priority = readEnum(d, priorities)
 	}
 	if bits&jobIsScheduled != 0 {
-		v.ScheduledAt = event.Time(d.Varint())
+		dispatch.ScheduledAt = event.Time(d.Varint())
 	}
 	if bits&jobWasGivenBack != 0 {
-		v.GivenBack = event.GivenBack{
+		dispatch.GivenBack = event.GivenBack{
 			By: event.Refusers(d.Text()), Epoch: event.Epoch(d.Uvarint()), Message: d.Text(), Since: event.Time(d.Varint()), Failed: d.Flag(),
 		}
-		if v.GivenBack.By == "" {
+		if dispatch.GivenBack.By == "" {
 			d.Fail()
 		}
 	}

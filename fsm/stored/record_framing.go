@@ -7,9 +7,10 @@ import (
 // This file has the framing of a run's events, and chooses the closing events with which the cluster ends a run when no host does.
 // Framing comes from the Durable Streams protocol, whose clients can wrap each event in a numbered record.
 
-// framing says how a run's log holds its events: bare, or each wrapped in a numbered record (see [event.Wrap]). The first
-// event that a client writes decides this. Until then, Records says what the client that opened the run expects to read, in case the
-// cluster must write the closing events. The zero value is a run with bare events, or without events.
+// framing says how a run's log holds its events: bare, or each wrapped in a numbered record (see [event.Wrap]). Records is true
+// for the second form. The first event that a client writes decides this. Until then, Records says what the client that opened
+// the run expects to read, in case the cluster must write the closing events. The zero value is a run with bare events, or
+// without events.
 type framing struct {
 	Records bool
 	Seq     uint64 // of the last record
@@ -50,7 +51,8 @@ func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, ev
 	return closers, wanted
 }
 
-// tooManyTakeovers names both causes, because the cluster cannot tell them apart. Its bytes must stay, like those of all closers.
+// tooManyTakeovers names both causes, because the cluster cannot tell them apart. Its bytes must stay, like those of all
+// closing events: each node writes them itself, and nodes of different versions must store the same events.
 const tooManyTakeovers = `{"type":"RUN_ERROR","message":"Too many hosts in a row lost this run, and it made no progress. ` +
 	`They died, or a blocked event loop kept them from renewing the lease.","code":"` + event.CodeTooManyTakeovers + `"}`
 

@@ -9,6 +9,9 @@ import (
 )
 
 // This file applies a caller's grants to queues: which runs its claims can get, and how it may queue new runs.
+//
+// A grant allows some verbs on a run, a thread, or all ids with a prefix. A [permission] is the set of grants of one access key
+// or ticket. A caller can have several permissions, and each of them must allow a request.
 
 // Reach returns the runs that a claim of the caller can get: those that it may write, in threads that it may write. prefix
 // is the claim's own filter for the ids of threads. Each element of the result describes a set of runs by two prefixes:
@@ -16,7 +19,7 @@ import (
 // for ever.
 func (c *Caller) Reach(prefix string) ([]event.Reach, error) {
 	var reach []event.Reach
-	granted, _ := c.Prefixes(event.MayWrite) // none: there may be grants for threads
+	granted, _ := c.Prefixes(event.MayWrite) // having no prefix is no error yet, because grants for threads follow
 	// A grant for a prefix must cover both the run and its thread. The claim's filter narrows only the threads.
 	for _, g := range granted {
 		for _, threads := range intersectPrefixes([]string{g}, []string{prefix}) {
@@ -75,6 +78,7 @@ func (c *Caller) Writable(ctx context.Context, runs []event.LeaseView) (list []e
 		switch err := c.Run(ctx, event.MayWrite, v.Run); {
 		case err == nil:
 			list = append(list, v)
+		// A run that is forbidden or missing (Hidden) is only left out. Any other error ends the request.
 		case !Hidden(err):
 			return nil, err
 		}
@@ -97,12 +101,14 @@ func (c *Caller) claimRuns(ctx context.Context, cmd *event.ClaimRuns) error {
 // tenant, or write on the thread.
 //
 // The permissions are in the order ticket, key, creator of the key. If a grant of the ticket has fixed the limit, the
-// frontend has not chosen it, so only the key and its creator must allow it. limitFrom and priorityFrom are the indexes
-// of the first permission that must allow the value.
+// frontend has not chosen it, so only the key and its creator must allow it. c.fixed.limitFrom is the index of the first
+// permission that must allow the limit: 1 in that case, and 0 if the request has chosen it. priorityFrom is the same for the
+// priority.
 func checkQueueing(c *Caller, cmd *event.CreateRun) error {
 	for i, p := range c.permissions {
 		choosesLimit := cmd.Limit.Key != "" && i >= c.fixed.limitFrom
 		choosesPriority := cmd.Priority != "" && i >= c.fixed.priorityFrom
+		// p.id asks whether a grant for a prefix covers an id, here the name of the whole tenant.
 		if (choosesLimit || choosesPriority) && !p.id(event.MayCreate, event.Tenant(cmd.Thread)) && !p.thread(event.MayWrite, cmd.Thread) {
 			return lacksThread(event.MayWrite, cmd.Thread)
 		}

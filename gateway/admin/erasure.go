@@ -21,11 +21,11 @@ var ErrFutureIndex = errors.New("the index is after the end of the log")
 // getErasure is GET /v1/cluster/erasure. It says where deleted content still is.
 func (api *API) getErasure(c *gin.Context) error { return api.respondErasure(c, false) }
 
-// startErasure is POST /v1/cluster/erasure. It also makes the nodes and the archive erase that content now. A client repeats
-// the request with the index of the first response. So the work continues after a node has restarted, and it ends although
-// more is deleted meanwhile.
+// startErasure is POST /v1/cluster/erasure. It responds like GET, and also makes the nodes and the archive erase that content
+// now. A client repeats the request until nothing is left, and passes the index of the first response. The repetition starts
+// the work again on a node that has restarted. The fixed index lets the work end, although more is deleted meanwhile.
 func (api *API) startErasure(c *gin.Context) error {
-	access.Audited(c, "")
+	access.Audited(c, "") // record the request in the audit log. It is about no single object
 	return api.respondErasure(c, true)
 }
 

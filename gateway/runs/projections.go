@@ -32,7 +32,8 @@ func (api *API) projectionRoutes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/markdown", access.Run(event.MayRead), api.getMarkdown)
 }
 
-// The head functions write the part of each projection's response that comes before the offset.
+// A "head function" writes the first fields of a response, up to the field "offset". It has nothing to do with the head of a run.
+// toolsHead writes only the run's id, so the outline uses it, too.
 func transcriptHead(dst []byte, r *event.Run) []byte {
 	dst = toolsHead(dst, r)
 	dst = response.AppendString(append(dst, `"threadId":`...), string(r.ThreadID))
@@ -46,7 +47,7 @@ func toolsHead(dst []byte, r *event.Run) []byte {
 
 func stateHead(dst []byte, _ *event.Run) []byte { return dst }
 
-// selection says which part of a projection a response has.
+// selection says which part of a projection a response has. Variables of this type are called part.
 type selection struct {
 	scope    event.Scope
 	history  bool                 // messages in the order that models accept
@@ -150,6 +151,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		}
 		read := projectionRead{kind: kind, head: head, field: field, id: id, run: &run, offset: offset, part: part}
 		read.foldedKind = api.kindToFold(kind, &run, part, at != nil)
+		// Folds.Answer builds the body within the node's limit for memory. The body's size stays reserved until free is called.
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
 			b, err = api.projectionBody(ctx, read)
@@ -179,8 +181,9 @@ type projectionRead struct {
 	part   selection
 }
 
-// kindToFold returns the kind of fold that serves a request. A host reads its branch up to an offset or a summary. All hosts of a
-// run must get the same history, so a run from before an upgrade keeps the older kind of transcript.
+// kindToFold returns the kind of projection to compute, which is usually the requested one. The exception is a host that reads
+// its conversation: the transcript of a branch, up to an offset or a summary. An upgrade has changed the rules of transcripts,
+// but all hosts of a run must get the same history. So a run from before that upgrade can get the older kind of transcript.
 func (api *API) kindToFold(kind projection.Kind, run *event.Run, part selection, hasOffset bool) projection.Kind {
 	if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (hasOffset || part.summary.At != "") {
 		return hosthistory.Kind(api.Reader.Roster(), run)
@@ -203,8 +206,9 @@ func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte
 	defer release()
 	// With ?summarized, the newest summary replaces the messages that it covers. If the conversation is still too long, next
 	// says what the host must summarize first. The response then has that instead of the messages.
-	short := part.summary.Of(branch, api.Reader.Roster().HadConversations(read.run.StartedAt))
-	fold, next := short.Transcript, short.NextSummary(part.summary.Limits)
+	// HadConversations chooses the rules for this: a run keeps those of the cluster's level at its start.
+	conversation := part.summary.Of(branch, api.Reader.Roster().HadConversations(read.run.StartedAt))
+	fold, next := conversation.Transcript, conversation.NextSummary(part.summary.Limits)
 	if next != nil {
 		fold = projection.New(read.kind) // the host needs the messages only after its last summary
 	}
@@ -266,7 +270,8 @@ func (r runIDs) Append(dst []byte, i int) []byte {
 	return response.AppendString(dst, string(r[i].RunID))
 }
 
-// appendBranch appends the fields after the projection: those that name the runs of a branch, and the reader's next token.
+// appendBranch appends the fields after the projection: those that name the runs of a branch, and the field "known". A reader
+// sends that token with its next request, and the response then leaves out what the reader has.
 func (part selection) appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
 	switch ids := runIDs(branch.Runs); {
 	case len(ids) == 0:
@@ -301,6 +306,7 @@ func setETag(c *gin.Context, etag string) {
 func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.Run, event.Offset, error) {
 	ctx := c.Request.Context()
 	var run event.Run
+	// If the run or the offset is missing, this node may be behind. Prove then catches up, and calls the function again.
 	err := api.State.Prove(ctx, func() (err error) {
 		run, err = api.Reader.RunHead(ctx, id)
 		if err == nil && at != nil && *at > run.Tail {

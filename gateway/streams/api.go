@@ -48,8 +48,8 @@ func (api *API) Routes(route request.Router) {
 	}
 }
 
-// maxBody limits the body of one write: the largest message and a batch. The published producer fills a batch
-// of 1 MiB and then adds one more message.
+// maxBody limits the body of one write: the largest message and a batch. The "published producer", which is the writer in the
+// protocol's own client library, fills a batch of 1 MiB and then adds one more message.
 const maxBody = event.MaxEventBytes + 2<<20
 
 // onStream returns the handler of an operation on the stream in the path. It finds the stream, and checks the caller, the
@@ -136,6 +136,7 @@ func (api *API) create(c *gin.Context, s stream) error {
 	if r.fork, err = forkHeaders(h); err != nil {
 		return err
 	}
+	// The caller must be allowed to read the source of a fork.
 	if err := access.Of(c.Request.Context()).Fork(c.Request.Context(), r.fork.command()); err != nil {
 		return err
 	}
@@ -143,13 +144,14 @@ func (api *API) create(c *gin.Context, s stream) error {
 	if err != nil {
 		return err
 	}
+	// b is a reused buffer, and b.In has the request's bytes.
 	r.body = b.In
 	v, created, index, err := s.create(c.Request.Context(), r)
 	if err != nil {
 		return explainCreateError(err) // b may still be read, so it is not freed
 	}
 	b.Free()
-	replica.SetToken(c, index)
+	replica.SetToken(c, index) // with this token, the client can read its write on any node
 	showStream(c, &v)
 	if !created {
 		c.Writer.WriteHeader(http.StatusOK)
@@ -173,7 +175,7 @@ func explainCreateError(err error) error {
 	return bodyInput(err)
 }
 
-// bodyInput adds to the error of a body that cannot be read that the body is the cause.
+// bodyInput turns a syntax error into a problem that names the body as the invalid input. It returns other errors unchanged.
 func bodyInput(err error) error {
 	var syntax *event.SyntaxError
 	if errors.As(err, &syntax) {

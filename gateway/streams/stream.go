@@ -16,8 +16,10 @@ import (
 // stream is one stream of the Durable Streams protocol. Handlers and responses are the same for all kinds of
 // streams. Each kind implements the requests in its own way.
 //
-// Errors are refusals from the log and from this node's state. If only this kind of stream rejects a request,
-// the error says that the request is not valid.
+// An error is usually a refusal, which comes from the log or from this node's state. A request that this kind of stream does not
+// support gets an error that says that the request is not valid.
+//
+// The writes return index, the log index at which they were applied. With it, a client can read its write on any node.
 type stream interface {
 	// create creates the stream, or returns an existing one with the same properties. created is true only if
 	// this request created it.
@@ -31,7 +33,7 @@ type stream interface {
 	// least one message, unless from is the tail.
 	head(ctx context.Context) (event.Stream, error)
 	read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error)
-	// touch records that s was read.
+	// touch records that s was read, because a read extends the life of a stream with a TTL.
 	touch(ctx context.Context, s *event.Stream) error
 	watch() flow.Watch
 }
@@ -121,6 +123,7 @@ type streams struct {
 // find returns the stream of that name.
 func (l *streams) find(name event.StreamName) (stream, error) {
 	if id, ok := strings.CutPrefix(string(name), runPrefix); ok && l.runs != nil {
+		// generation is filled in later by head. It tells this run from others that had its id.
 		return runStream{runStreams: l.runs, id: event.RunID(id), generation: new(event.Generation)}, nil
 	}
 	if name == changesName && l.changes != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/runlog/runlog/gateway/runs"
 )
 
-// getFirstInput is GET /v1/runs/{runId}/first-input. A run that resumes an interrupt has only the decisions as its input. This
-// route returns the input of the run that began the work. The input is null if that run is deleted.
+// getFirstInput is GET /v1/runs/{runId}/first-input. A run that resumes an interrupt has only the decisions as its input, but
+// its agent may need the original request. So this route follows the chain of resumed and retried runs back to the first one,
+// and returns the input of that run. The input is null if that run is deleted.
 func (api *API) getFirstInput(c *gin.Context) error {
 	id, err := request.RunID(c)
 	if err != nil {
@@ -41,9 +42,10 @@ func (api *API) getFirstInput(c *gin.Context) error {
 	})
 }
 
-// readableStart returns the input of a run that the caller may read, or {}. Start.Unset describes which fields of a typed
-// input were not set, because JSON loses that. A deferred child has this description in its RUN_STARTED, and any other run
-// in its metadata.
+// readableStart checks that the caller may read a run, and returns the run's input. An input that is no object becomes {}.
+//
+// Start.Unset describes which fields of a typed input were not set, because JSON loses that. A deferred child, which starts when
+// its caller has ended, has this description in its RUN_STARTED, where ReadStart finds it. Any other run has it in its metadata.
 func (api *API) readableStart(ctx context.Context, id event.RunID) (start runs.Start, err error) {
 	if id == "" {
 		return start, event.ErrRunNotFound
@@ -64,7 +66,7 @@ func (api *API) readableStart(ctx context.Context, id event.RunID) (start runs.S
 	return start, err
 }
 
-// inputOf returns the RunAgentInput of a run, or {}.
+// inputOf returns the RunAgentInput of a run, or {}. It checks no permission. inbox.go uses it for queued runs.
 func (api *API) inputOf(ctx context.Context, id event.RunID) ([]byte, error) {
 	page, err := api.Runs.Records(ctx, id, 0, 1, 1)
 	if err == nil && len(page.Records) > 0 {

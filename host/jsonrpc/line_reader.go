@@ -112,6 +112,7 @@ func (in *incoming) isMessage() bool {
 func (in *incoming) message() Message {
 	m := Message{ID: in.ID, Method: in.Method, Params: in.Params, Result: in.Result}
 	if len(in.Error) > 0 && json.Unmarshal(in.Error, &m.Error) != nil {
+		// The error does not fit the type Error, for example because it is a string. Keep the fields that could be decoded.
 		parsed := *cmp.Or(m.Error, &Error{})
 		m.Error = &Error{Code: CodeInternal, Message: cmp.Or(parsed.Message, string(in.Error)), Data: parsed.Data}
 	}

@@ -16,7 +16,7 @@ type Capabilities struct {
 	// Offered is the response to a client's initialize. It announces only what works through the host.
 	Offered json.RawMessage
 
-	prompt map[string]json.RawMessage
+	prompt map[string]json.RawMessage // the agent's promptCapabilities: the types of content that it accepts
 }
 
 // CapabilitiesOf reads an agent's response to initialize. It fails if the agent speaks another version of ACP.
@@ -26,16 +26,16 @@ func CapabilitiesOf(initialized json.RawMessage) (Capabilities, error) {
 		return Capabilities{}, fmt.Errorf("it speaks version %s of ACP, and the host speaks version %d", v, ProtocolVersion)
 	}
 	agent := fieldsOf(fieldsOf(initialized)["agentCapabilities"])
-	session := fieldsOf(agent["sessionCapabilities"])
-	c := Capabilities{Load: has(agent["loadSession"]), Resume: has(session["resume"]), Close: has(session["close"]), prompt: fieldsOf(agent["promptCapabilities"])}
+	agentSession := fieldsOf(agent["sessionCapabilities"])
+	c := Capabilities{Load: has(agent["loadSession"]), Resume: has(agentSession["resume"]), Close: has(agentSession["close"]), prompt: fieldsOf(agent["promptCapabilities"])}
 
 	// Build what the host offers to its clients. It passes on only the listed capabilities of the agent, and adds its own.
-	sessions := pickFields(agent["sessionCapabilities"], "additionalDirectories", "systemPrompt")
-	sessions["resume"], sessions["close"] = object(), object() // the host does these from the log, for every agent
+	offeredSession := pickFields(agent["sessionCapabilities"], "additionalDirectories", "systemPrompt")
+	offeredSession["resume"], offeredSession["close"] = object(), object() // the host does these from the log, for every agent
 	offered["protocolVersion"] = encode(ProtocolVersion)
 	offered["agentCapabilities"] = object(
 		"loadSession", true,
-		"sessionCapabilities", sessions,
+		"sessionCapabilities", offeredSession,
 		"promptCapabilities", pickFields(agent["promptCapabilities"], "image", "audio", "embeddedContext"),
 		"mcpCapabilities", pickFields(agent["mcpCapabilities"], "http", "sse"),
 		"auth", pickFields(agent["auth"], "logout"))

@@ -11,6 +11,7 @@ import (
 
 // This file translates the agent's session/request_permission into an AG-UI interrupt, and a decision on that
 // interrupt into the response for the agent. In the exported names, Ask means to raise the interrupt, and Answer is the decision.
+// A [Scribe] translates the agent's updates of one run, and knows the tool calls of the turn, which is the work on one prompt.
 
 // permission has the parts of a session/request_permission that the host reads.
 type permission struct {
@@ -84,7 +85,7 @@ func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMes
 	return append(append(out, s.Close()...), event.Event{Raw: object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome)})
 }
 
-// Asked returns the turn's last interrupt: the id of its interrupt, and the agent's request.
+// Asked returns the id of the turn's last interrupt, and the agent's request that has raised it.
 func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
 	return s.lastInterrupt.id, s.lastInterrupt.params
 }
@@ -132,6 +133,7 @@ type response struct {
 // Answer returns the response to the session/request_permission of a resumed interrupt. The payload can be
 // that response. Clients that do not know ACP send the option's id, or whether the call is approved. In each form,
 // the option must be one that the agent has offered.
+// status and payload are those of the interrupt's entry in input.resume, and params is the agent's request.
 func Answer(status string, payload, params json.RawMessage) (json.RawMessage, error) {
 	if status == "cancelled" {
 		return CancelledAnswer, nil
@@ -215,7 +217,8 @@ func decisionText(decision, params json.RawMessage) string {
 // Told returns a decision as a text, for an agent that was restarted after it had asked. It knows only what the
 // permission request says about the call. [Scribe.Continuation] knows the whole turn.
 func Told(decision, params json.RawMessage) string {
+	// Let a temporary Scribe see the request, so that it can describe the call. Its events are not needed.
 	s := NewScribe("", 1)
 	s.Ask("", "", params)
-	return s.Continuation(decision, true)
+	return s.Continuation(decision, true) // true: the agent has not got this decision yet
 }

@@ -11,7 +11,12 @@ import (
 // tool's step instead of repeating it. This file matches the tool steps of the earlier runs to the present run's tool calls. A step's name
 // has the id of its call, but that is not enough, because models use ids again. So the calls are looked up in transcripts.
 //
-// A [journal] has the step records of one run, and a [part] has those of one step in one run.
+// For example, run 1 makes the call c1 and ends with an interrupt that asks for approval. Run 2 resumes the interrupt, begins the
+// step "tool:c1#1", and fails. Run 2 "was reopened": its interrupt is open again. Run 3, the present run, resumes it once more,
+// so it "shares an interrupt" with run 2, and must continue that step.
+//
+// A [journal] has the step records of one run, and a [part] has those of one step in one run. Run.Follows is the run before a
+// run on its branch. A call's ID is unique in a transcript, and its OriginalID is the id that the model has given it.
 
 // toolFinder does the matching, and caches the transcripts that it reads.
 type toolFinder struct {
@@ -21,7 +26,8 @@ type toolFinder struct {
 	err         error // of the first transcript that could not be read
 }
 
-// findTools returns the tools that earlier runs have begun for calls that they had not made themselves.
+// findTools returns the tool steps that the present run continues, one for each call. Only a tool for the call of a previous run
+// counts, such as that of run 2 in the example. A tool for a call that its own run has made does not.
 func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step, error) {
 	f := &toolFinder{interruptHistory: history, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
 	tools := f.toolsOfAll(journals)
@@ -46,14 +52,16 @@ func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step
 	return steps, f.err
 }
 
-// executedCall returns the one of calls that a tool has executed, or nil.
+// executedCall returns the element of calls that the tool step of an earlier run has executed, or nil.
 func (f *toolFinder) executedCall(tool part, calls []projection.Call) *projection.Call {
 	id, _ := callOf(tool.name)
 	if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
 		return nil // this saves reading a transcript
 	}
+	// The id in the step's name can be ambiguous. meant is the call that it stood for in the tool's run.
 	meant := f.callMeantBy(tool.run, id)
 	i := slices.IndexFunc(calls, func(c projection.Call) bool { return c.ID == meant.ID })
+	// If the two runs resume different interrupts, an equal id is not enough: the name and the arguments must be equal, too.
 	if i < 0 || !f.sharesInterrupt(tool.run) && !sameCall(meant, calls[i]) {
 		return nil
 	}
@@ -66,6 +74,7 @@ func (f *toolFinder) toolsOfAll(journals []*journal) (tools []part) {
 	for _, j := range journals {
 		for _, p := range f.toolsOf(j) {
 			id, _ := callOf(p.name)
+			// A tool that hides its output has a step "execute:<id>". If the transcripts have no call with that id, it is no tool.
 			if hidesOutput(p.name) && f.wasReopened(j.run) && !f.callMeantBy(j.run, id).Known {
 				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
 			} else {
@@ -76,11 +85,12 @@ func (f *toolFinder) toolsOfAll(journals []*journal) (tools []part) {
 	return tools
 }
 
-// toolsOf returns a part for each tool whose call the run had not made.
+// toolsOf returns a part for each tool of a journal whose call comes from a previous run.
 func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 	seen := map[string]bool{}
 	indexes := map[string]int{} // of each tool in tools
 	for _, r := range j.records {
+		// The first record of a tool decides whether the tool counts.
 		if isToolStep(r.name) && !seen[r.name] {
 			seen[r.name] = true
 			if !r.callInRun || f.hasFinishedEdit(j, r) {
@@ -88,6 +98,7 @@ func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 				tools = append(tools, part{run: j.run, name: r.name})
 			}
 		}
+		// A record belongs to its own step, and to each tool around that step.
 		for name := r.name; name != ""; name = scopeOf(name) {
 			if i, ok := indexes[name]; ok {
 				tools[i].records = append(tools[i].records, r)
@@ -105,6 +116,7 @@ func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 // older call already had a result, the same id starts a new call, so the result is false.
 func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
 	isSuccess := func(r *record) bool { return r.name == first.name && r.kind == success }
+	// A record with a resultOffset is already the tool's outcome, and has its own TOOL_CALL_RESULT.
 	if first.resultOffset != 0 || !f.wasReopened(j.run) || !slices.ContainsFunc(j.records, isSuccess) {
 		return false
 	}
@@ -117,12 +129,15 @@ func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
 // openCalls returns the calls that the open interrupts name, and those that a run has begun after it had resumed one.
 // It describes them as the branch before the present run has them.
 func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
-	add := func(then projection.Call, isResumed bool) {
-		now := projection.CallWithID(f.transcript(f.present.Follows), then.ID)
-		now.OriginalID = then.OriginalID
-		// Without a decision, the present run means the newer call with this id.
-		if (isResumed || sameCall(then, now) && !now.Reused) && !slices.Contains(calls, now) {
-			calls = append(calls, now)
+	// original is a call as an earlier run saw it, and current is the call with that ID just before the present run. isResumed
+	// says that the present run resumes the interrupt to which the call belongs.
+	add := func(original projection.Call, isResumed bool) {
+		current := projection.CallWithID(f.transcript(f.present.Follows), original.ID)
+		current.OriginalID = original.OriginalID
+		// If it does not, the call counts only if it is unchanged and no later call has reused its id. Otherwise the present run
+		// means the newer call with this id.
+		if (isResumed || sameCall(original, current) && !current.Reused) && !slices.Contains(calls, current) {
+			calls = append(calls, current)
 		}
 	}
 	for _, in := range f.relevantInterrupts() {
@@ -130,6 +145,7 @@ func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
 			add(f.callOfInterrupt(in), f.isResumed(in))
 		}
 	}
+	// A reopened run can also have begun tools for calls that none of its interrupts names. Add these calls, too.
 	for _, p := range tools {
 		if id, _ := callOf(p.name); f.wasReopened(p.run) {
 			if call := f.callMeantBy(p.run, id); len(f.decisionsAbout(f.decisions[p.run], call.ID)) == 0 {

@@ -20,6 +20,7 @@ type Member struct {
 	Raft string `json:"raft"`
 }
 
+// clusterTwins returns the two files that store the [Cluster]. They have the same content, so damage to one loses nothing.
 func clusterTwins(dir string) durable.Twins {
 	return durable.Twins{Path: filepath.Join(dir, "raft", "peers")}
 }
@@ -33,7 +34,8 @@ func (c Cluster) Write(dir string) error {
 	return clusterTwins(dir).Write(b)
 }
 
-// ReadCluster returns what was stored last. It returns an empty Cluster if there is none or it cannot be read.
+// ReadCluster returns what was stored last, and changes no file. It returns an empty Cluster if there is none or it cannot be
+// read.
 func ReadCluster(dir string) (c Cluster) {
 	if b, err := clusterTwins(dir).Peek(); err != nil || json.Unmarshal(b, &c) != nil {
 		return Cluster{}

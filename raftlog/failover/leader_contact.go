@@ -14,7 +14,8 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// The limits count periods and not time. So a pause of the follower's own process does not count against the leader.
+// A follower calls its leader once in each period ([Contact].Period). The limits count these periods and not time. So a pause
+// of the follower's own process does not count against the leader.
 const (
 	// cutOffAfter is after how many periods without a response a follower is cut off.
 	cutOffAfter = 6
@@ -129,7 +130,9 @@ func (c *Contact) call(ctx context.Context, leader Leader, addr raft.ServerAddre
 			return err
 		}
 		if status.NodeID != string(leader.ID) {
-			client.Drop(addr) // the client checks only stored addresses, and a leader can advertise another one
+			// Another node listens at the leader's address, so drop the connection. The client has not noticed that itself: it
+			// checks the identity only at the members' stored addresses, and a leader can advertise another one.
+			client.Drop(addr)
 			return fmt.Errorf("node %s responds there", status.NodeID)
 		}
 	}

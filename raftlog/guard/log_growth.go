@@ -31,7 +31,7 @@ func (g *Growth) Taken(bytes, entries int64) {
 
 // CountReads says whether entries that are read count as growth, too. The counters begin at zero in each process. But while Raft
 // starts, it reads the log after the last snapshot once. Counting these reads gives the growth from before the restart.
-func (g *Growth) CountReads(too bool) { g.reads.Store(too) }
+func (g *Growth) CountReads(enabled bool) { g.reads.Store(enabled) }
 
 func (g *Growth) add(bytes, entries int64) {
 	g.entries.Add(entries)

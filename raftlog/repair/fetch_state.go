@@ -21,19 +21,19 @@ type stateFetcher struct {
 	log       *slog.Logger
 }
 
-// fetchFromAny asks each node once, until one gives a state that includes the entry need. withoutLog says that the log is
-// lost, too. Then the state must include everything that a leader has.
-func (f *stateFetcher) fetchFromAny(ctx context.Context, addrs []raft.ServerAddress, need uint64, withoutLog bool) error {
+// fetchFromAny asks each node once, until one gives a state that includes the log up to minIndex, or until an error is marked
+// with [Final]. withoutLog says that this node's log is lost, too. Then the state must include everything that a leader has.
+func (f *stateFetcher) fetchFromAny(ctx context.Context, addrs []raft.ServerAddress, minIndex uint64, withoutLog bool) error {
 	if withoutLog {
 		end, err := f.leaderLastIndex(ctx, addrs)
 		if err != nil {
 			return err
 		}
-		need = max(need, end)
+		minIndex = max(minIndex, end)
 	}
 	var errs []error
 	for _, a := range addrs {
-		err := f.fetchFrom(ctx, a, need)
+		err := f.fetchFrom(ctx, a, minIndex)
 		if err == nil || isFinal(err) {
 			return err
 		}
@@ -64,21 +64,21 @@ func (f *stateFetcher) leaderLastIndex(ctx context.Context, addrs []raft.ServerA
 const openTimeout = 10 * time.Minute
 
 // fetchFrom gets and stores the state of the node at addr.
-func (f *stateFetcher) fetchFrom(ctx context.Context, addr raft.ServerAddress, need uint64) (err error) {
-	open, cancel := context.WithTimeout(ctx, openTimeout)
+func (f *stateFetcher) fetchFrom(ctx context.Context, addr raft.ServerAddress, minIndex uint64) (err error) {
+	openCtx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	c, err := f.sources.OpenCopy(open, addr, f.nodeID, need)
+	state, err := f.sources.OpenCopy(openCtx, addr, f.nodeID, minIndex)
 	if err != nil {
 		return err
 	}
-	if c.Index < need {
-		return fmt.Errorf("its state ends at entry %d, before %d", c.Index, need)
+	if state.Index < minIndex {
+		return fmt.Errorf("its state ends at entry %d, before %d", state.Index, minIndex)
 	}
-	conf := raft.DecodeConfiguration(c.Configuration)
+	conf := raft.DecodeConfiguration(state.Configuration)
 	if !slices.ContainsFunc(conf.Servers, func(s raft.Server) bool { return s.ID == raft.ServerID(f.nodeID) }) {
 		f.log.Warn("the cluster does not have this node as a member any more")
 	}
-	sink, err := f.snapshots.Create(raft.SnapshotVersionMax, c.Index, c.Term, conf, c.ConfigurationIndex, nil)
+	sink, err := f.snapshots.Create(raft.SnapshotVersionMax, state.Index, state.Term, conf, state.ConfigurationIndex, nil)
 	if err != nil {
 		return err
 	}
@@ -90,15 +90,15 @@ func (f *stateFetcher) fetchFrom(ctx context.Context, addr raft.ServerAddress, n
 	// Copy the snapshot piece by piece. An empty piece is its end, and closing the sink makes it durable.
 	for offset := int64(0); ; {
 		readCtx, cancel := context.WithTimeout(ctx, requestTimeout)
-		piece, err := f.sources.ReadCopy(readCtx, addr, c.ID, offset)
+		piece, err := f.sources.ReadCopy(readCtx, addr, state.ID, offset)
 		cancel()
 		switch {
 		case err != nil:
 			return err
 		case !piece.checksumMatches():
 			return fmt.Errorf("the piece at %d arrived with errors", offset)
-		case len(piece.Data) == 0 && offset != c.Size:
-			return fmt.Errorf("received %d bytes instead of %d", offset, c.Size)
+		case len(piece.Data) == 0 && offset != state.Size:
+			return fmt.Errorf("received %d bytes instead of %d", offset, state.Size)
 		case len(piece.Data) == 0:
 			return sink.Close()
 		}

@@ -17,9 +17,10 @@ import (
 // and 5.1; docs/internals/workarounds.md). Matching removes these entries from the message, so the rest
 // follows the entries that the follower has.
 //
-// It also lowers the leader's commit index to the last entry that the message names. The leader reads its commit index
-// after it has chosen the entries, so this index can be higher. Raft would then apply what the follower has after the last
-// named entry, and this can come from a former leader that no majority followed.
+// It also lowers the message's commit index to the index of the message's last entry. The leader reads its commit index after
+// it has chosen the entries, so the commit index can be higher. Raft would then apply the follower's entries beyond the
+// message, and these can come from a former leader that no majority followed. In a message without entries, the previous
+// entry counts as the last one.
 //
 // Matching passes on the incoming messages, so it has three more jobs. It joins large entries that were sent in pieces. It
 // records how far the leader is ([Progress]). And it can inject the message that starts an election ([Matching.Campaign]).
@@ -112,17 +113,17 @@ func (m *Matching) Campaign() {
 // match returns the message without the entries in the removed part of the log, and with a commit index that is not beyond
 // the message's last entry.
 func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	gone := m.removed(a)
+	removedUpTo := m.removed(a)
 	last := lastIndex(a)
-	if gone == 0 && a.LeaderCommitIndex <= last {
+	if removedUpTo == 0 && a.LeaderCommitIndex <= last {
 		return a
 	}
 	adjusted := *a // a copy, because the leader may be in this process
 	adjusted.LeaderCommitIndex = min(a.LeaderCommitIndex, last)
-	if gone > 0 {
+	if removedUpTo > 0 {
 		// For example, the log is removed up to 10, and the message has the entries 8 to 12. Then 11 and 12 remain. Raft does not
 		// check the previous entry if its index is 0.
-		adjusted.Entries = a.Entries[min(gone-a.PrevLogEntry, uint64(len(a.Entries))):]
+		adjusted.Entries = a.Entries[min(removedUpTo-a.PrevLogEntry, uint64(len(a.Entries))):]
 		adjusted.PrevLogEntry, adjusted.PrevLogTerm = 0, 0
 	}
 	return &adjusted
@@ -139,14 +140,14 @@ func (m *Matching) removed(a *raft.AppendEntriesRequest) uint64 {
 		return 0
 	}
 	// An entry counts as removed only if the snapshot includes it, and the log no longer has it.
-	gone := m.snapshot()
+	removedUpTo := m.snapshot()
 	if first > 0 {
-		gone = min(gone, first-1)
+		removedUpTo = min(removedUpTo, first-1)
 	}
-	if a.PrevLogEntry > gone {
+	if a.PrevLogEntry > removedUpTo {
 		return 0
 	}
-	return gone
+	return removedUpTo
 }
 
 // Stop ends the forwarding. Raft must have been shut down before.

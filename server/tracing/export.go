@@ -28,6 +28,7 @@ type State interface {
 	Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error)
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	// Asker returns the run that has raised the interrupt, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 	Clock() event.Clock
 }
@@ -43,9 +44,11 @@ type Runs struct {
 }
 
 const (
+	// exportEvery is the pause between two rounds of the export.
 	exportEvery = 250 * time.Millisecond
 	// keepFor is how long a run waits for the collector. It waits in the stream of changes, so that costs no memory.
-	keepFor     = 10 * time.Minute
+	keepFor = 10 * time.Minute
+	// pageChanges is how many changes one read returns at most.
 	pageChanges = 2000
 )
 
@@ -56,7 +59,7 @@ type exporter struct {
 	checkpoint *exportCheckpoint
 	to         *collector
 	resource   *resource.Resource
-	share      func(next event.Offset)
+	share      func(next event.Offset) // tells the other nodes the checkpoint
 	logger     *slog.Logger
 
 	exported prometheus.Counter
@@ -76,6 +79,7 @@ func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 	for _, a := range t.resource.Attributes() {
 		service = append(service, runtrace.Attribute{Key: string(a.Key), Value: a.Value.String()})
 	}
+	// The last two values of runReader are the maximum length of an attribute, and an empty cache of calling runs.
 	e := &exporter{
 		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, checkpoint: &t.checkpoint, to: t.collector,
 		resource: &resource.Resource{Attributes: encodeAttributes(service)}, share: t.shareExported, logger: t.logger,
@@ -85,14 +89,16 @@ func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 		}, []string{"reason"}),
 		behind: prometheus.NewGauge(prometheus.GaugeOpts{Name: "runlog_traces_behind_seconds", Help: "How long ago the runs have ended that the leader tries to export."}),
 	}
+	// Create each series now, so that it shows 0 before the first run is dropped.
 	for _, reason := range []string{droppedLate, droppedRefused, droppedUnreadable} {
 		e.dropped.WithLabelValues(reason)
 	}
 	return e, errors.Join(runs.Registerer.Register(e.exported), runs.Registerer.Register(e.dropped), runs.Registerer.Register(e.behind))
 }
 
-// run exports until ctx is done. Each round exports only the changes that the previous round has seen already. The delay is for a run
-// that one append creates and ends: its parent span is stored by a second command, which must have arrived before the export.
+// run exports until ctx is done. It stays one round behind: a round exports only the changes that the previous round has seen.
+// The reason is a run that one append both creates and ends. A second command stores its parent span, and the delay gives that
+// command time to arrive.
 func (e *exporter) run(ctx context.Context) {
 	var tail event.Offset // of the last round
 	var shared time.Time
@@ -101,6 +107,7 @@ func (e *exporter) run(ctx context.Context) {
 		// A read of no changes returns only the tail of the stream.
 		page, err := e.State.Changes(ctx, 0, 0)
 		if err == nil {
+			// Without a usable checkpoint, the export begins at the tail.
 			if e.checkpoint.initialize(page.Tail, leads); leads {
 				err = e.exportUntil(ctx, min(tail, page.Tail))
 			}
@@ -149,6 +156,7 @@ func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []
 	var unreadable, size int
 	now := e.State.Clock().Now
 	e.behind.Set(float64(now-changes[0].Time) / 1000)
+	// from advances with i. After the loop, it is the offset of the first change that was not handled.
 	for i := 0; i < len(changes) && size < requestBytes; i, from = i+1, from+1 {
 		switch c := &changes[i]; {
 		case c.Change != event.ChangeEnded && c.Change != event.ChangeWaiting:

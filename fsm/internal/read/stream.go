@@ -9,8 +9,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// StreamReader returns the state and the messages of plain streams. Each result shows this node's state at one moment,
-// which can be behind the committed state. It can be called from any goroutine.
+// StreamReader returns the state and the messages of plain streams, which are the streams of the Durable Streams protocol that
+// are neither runs nor the change feed. Each result shows this node's state at one moment, which can be behind the committed
+// state. It can be called from any goroutine.
 type StreamReader struct {
 	state   *state.State
 	watches *state.Watches
@@ -46,6 +47,7 @@ func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, fro
 	for tries := 0; ; tries++ {
 		page, err := rd.messages(ctx, name, from, maxMessages, maxBytes)
 		// If the stream was deleted during the read, the next try finds it deleted, or finds a new stream with its name.
+		// The limit of tries is the same as for reads of threads.
 		if !errors.Is(err, state.ErrDeletedMeanwhile) || tries == state.MaxThreadTries {
 			return page, err
 		}
@@ -53,6 +55,7 @@ func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, fro
 }
 
 func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+	// s is a copy of the stream's state. parts reads its messages, also those that a fork has from its sources.
 	s, parts, err := rd.state.ReadStream(func() (*stored.Stream, error) { return readableStream(rd.state, name) })
 	if err != nil {
 		return event.StreamPage{}, rd.state.StopIfDamaged(err)

@@ -41,7 +41,8 @@ func (f *CredentialFile) ReadAccess() (*client.Access, error) {
 // NoServers is the error of an access file that does not say where the cluster is.
 const NoServers = "--access: the file names no servers: add --server URL"
 
-// Latest is how a command reads what it is going to change. A node that is cut off would leave something out.
+// Latest is the option for a read that must include all committed writes. A command reads with it what it is going to change,
+// because a node that is cut off would otherwise return an incomplete result.
 var Latest = client.Read{Linearizable: true}
 
 // Connect returns a client that begins at a node that is up to date. If it finds only others, it warns.

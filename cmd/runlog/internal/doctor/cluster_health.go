@@ -16,6 +16,7 @@ import (
 )
 
 // This file has two checks: [Cluster] examines one view of the cluster, and [Ready] examines one node by its /readyz and its clock.
+// They report with r.add, which takes the level, the subject, the advice for the user, and then the finding as a format string.
 
 // Cluster checks the cluster as one of its nodes sees it: its leader, its nodes, and the addresses that they tell to
 // others. starting is the id of a node that is checked before its start, or "".
@@ -99,7 +100,7 @@ func outageLevel(c *client.Cluster, starting string) Level {
 	return Problem
 }
 
-// everywhere reports whether addr stands for all addresses of a machine.
+// everywhere reports whether addr is a wildcard for all addresses of a machine, such as 0.0.0.0:4437 or :4437.
 func everywhere(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -139,6 +140,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 			err = webproxy.Explain(err, req.URL)
 		}
 	}
+	// The URL says https, but the node has responded with plain HTTP. Ask again without TLS.
 	if plain, ok := strings.CutPrefix(url, "https"); ok && errors.Is(err, http.ErrSchemeMismatch) {
 		return Ready(ctx, r, hc, "http"+plain, outage) // a proxy in front of the node provides TLS
 	}

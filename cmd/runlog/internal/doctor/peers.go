@@ -47,9 +47,9 @@ func Peers(ctx context.Context, r *Report, self raftlog.Greeting, members []data
 }
 
 // Self checks the address at which the other nodes know this one. running says that a process uses this node's data
-// directory, and at is the address that the configuration gives the node. If a node responds at the known address although
-// nothing uses the directory, that node uses another copy of it.
-func Self(ctx context.Context, r *Report, self raftlog.Greeting, members []datadir.Member, at string, running bool, handshake Handshake) {
+// directory, and configured is the address that the configuration gives the node. If a node responds at the known address
+// although nothing uses the directory, that node uses another copy of it.
+func Self(ctx context.Context, r *Report, self raftlog.Greeting, members []datadir.Member, configured string, running bool, handshake Handshake) {
 	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == self.NodeID })
 	if i < 0 {
 		return
@@ -65,15 +65,15 @@ func Self(ctx context.Context, r *Report, self raftlog.Greeting, members []datad
 		}
 	}
 	// The configuration can give the node another address than the one that is stored for it.
-	if known != at && len(members) == 1 {
-		r.ok(subject, "its address changes from %s to %s. The only member stores that when it starts", known, at)
-	} else if known != at {
+	if known != configured && len(members) == 1 {
+		r.ok(subject, "its address changes from %s to %s. The only member stores that when it starts", known, configured)
+	} else if known != configured {
 		level := Problem
-		_, was, _ := net.SplitHostPort(known)
-		if _, now, _ := net.SplitHostPort(at); now == was {
+		_, knownPort, _ := net.SplitHostPort(known)
+		if _, configuredPort, _ := net.SplitHostPort(configured); configuredPort == knownPort {
 			level = Warning // the port is the same, and the two hosts can be two names of this machine
 		}
-		otherAddress(r, level, self.NodeID, known, at)
+		otherAddress(r, level, self.NodeID, known, configured)
 	}
 }
 
@@ -91,10 +91,10 @@ func reportPeer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error,
 func reportFailedHandshake(r *Report, m datadir.Member, err error, silence Level) {
 	subject := "node " + m.ID
 	host, port, _ := net.SplitHostPort(m.Raft)
-	var unknown *net.DNSError
+	var dnsErr *net.DNSError
 	switch {
-	case errors.As(err, &unknown):
-		r.add(silence, subject, "getent hosts "+host, "the name %s has no address: %v", host, unknown)
+	case errors.As(err, &dnsErr):
+		r.add(silence, subject, "getent hosts "+host, "the name %s has no address: %v", host, dnsErr)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		r.add(silence, subject, "on "+m.ID+": sudo systemctl start runlog", "nothing listens on %s", m.Raft)
 	// The connection ends in the handshake, as it does if only one side uses TLS.

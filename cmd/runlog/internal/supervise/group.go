@@ -122,7 +122,7 @@ func (g *Group) Restart(id string) error {
 	if err != nil {
 		return err
 	}
-	c.release()
+	c.release() // lets the child's own goroutine start the process again
 	return nil
 }
 
