@@ -11,8 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// This file has the writes of a [Handle]. They are sent one at a time. If the outcome of a write is unknown, the handle
-// keeps its batch, and settles it before the next write: it sends the batch again with the same producer number.
+// This file has the writes of a [Handle]. They are sent one at a time. The handle is a producer: it gives each batch a sequence
+// number, by which the cluster recognises a duplicate. If the outcome of a write is unknown, for example after a timeout, the
+// handle keeps its batch. It settles the batch before the next write: it sends it again with the same sequence number.
 
 // Append writes events to the end of the run at the handle's epoch: all events or none. It retries on other
 // nodes and during elections. The events are written only once.
@@ -24,11 +25,11 @@ import (
 //
 // A terminal event also ends the renewals.
 func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, error) {
-	ctx, done, err := h.beginWrite(ctx, events...)
+	ctx, endWrite, err := h.beginWrite(ctx, events...)
 	if err != nil {
 		return Appended{}, fmt.Errorf("append to run %s: %w", h.run.RunID, err)
 	}
-	defer done()
+	defer endWrite()
 	if err := h.settle(ctx); err != nil {
 		return Appended{}, earlierWriteError(err)
 	}
@@ -39,11 +40,11 @@ func (h *Handle) Append(ctx context.Context, events ...event.Event) (Appended, e
 // After nil, its events are in the run. After a refusal, the handle no longer keeps them. After any other error,
 // the outcome is still unknown.
 func (h *Handle) Settle(ctx context.Context) error {
-	ctx, done, err := h.beginWrite(ctx)
+	ctx, endWrite, err := h.beginWrite(ctx)
 	if err != nil {
 		return fmt.Errorf("settle a write to run %s: %w", h.run.RunID, err)
 	}
-	defer done()
+	defer endWrite()
 	return h.settle(ctx)
 }
 
@@ -84,11 +85,11 @@ func (h *Handle) finish(ctx context.Context, terminal any) (Appended, error) {
 	if err != nil {
 		return Appended{}, fmt.Errorf("end run %s: %w", h.run.RunID, err)
 	}
-	ctx, done, err := h.beginWrite(ctx)
+	ctx, endWrite, err := h.beginWrite(ctx)
 	if err != nil {
 		return Appended{}, fmt.Errorf("end run %s: %w", h.run.RunID, err)
 	}
-	defer done()
+	defer endWrite()
 	if err := h.settle(ctx); err != nil {
 		return Appended{}, err
 	}
@@ -123,7 +124,7 @@ func (h *Handle) Replay(ctx context.Context, source Source, progress func(Replay
 // the function that ends the write. The deadline grows with the size of the events, and of an unsettled batch, which
 // is sent first.
 func (h *Handle) beginWrite(ctx context.Context, events ...event.Event) (context.Context, func(), error) {
-	until := time.Now().Add(h.c.retry)
+	until := time.Now().Add(h.c.retry) // Config.RetryFor
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
 	if err := h.lockWrites(waiting); err != nil {
@@ -179,39 +180,40 @@ func earlierWriteError(err error) error {
 
 // write sends a batch and records its outcome.
 func (h *Handle) write(ctx context.Context, b event.Batch) (Appended, error) {
-	// first is false if b is the unsettled batch, which has been sent before.
-	first, sent := h.unsettled == nil, time.Now()
-	done, err := h.proxyGuard.append(ctx, h.c, b)
+	// firstAttempt is false if b is the unsettled batch, which has been sent before.
+	firstAttempt, sent := h.unsettled == nil, time.Now()
+	// proxyGuard sends the append. If a proxy, such as a firewall, rejects it, the guard finds out whether the batch is stored.
+	appended, err := h.proxyGuard.append(ctx, h.c, b)
 	switch {
 	case err == nil:
-		// Only an append that the cluster has carried out now counts as a confirmation of the lease.
-		if !done.Duplicate {
+		// A duplicate was stored at an earlier time, so it does not show that the host still has the lease.
+		if !appended.Duplicate {
 			h.confirm(sent)
 		}
-		h.recordWritten(b, done)
+		h.recordWritten(b, appended)
 	case isRefusal(err):
-		// The batch is not stored. If a proxy has rejected it, lookUpAppend may have stored a placeholder under its sequence
-		// number, and has then raised b.Producer.Seq.
+		// The batch is not stored. If a proxy has rejected it, the guard may have used up its sequence number with a placeholder,
+		// so that a delayed attempt cannot be stored any more (lookUpAppend). b.Producer.Seq is the next free number in any case.
 		h.unsettled, h.producer.Seq = nil, b.Producer.Seq
 		h.stopIfLost(err)
 		err = withoutUnknownOutcome(h.run.RunID, err)
 	case errors.Is(err, ErrOutcomeUnknown):
 		h.unsettled = &b
-	case !first:
+	case !firstAttempt:
 		// This attempt wrote nothing, but the outcome of the attempt before it is still unknown.
 		err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 	}
-	return done, err
+	return appended, err
 }
 
 // recordWritten moves on to the next sequence number after a stored batch. If the batch has ended the run, it stops the handle.
-func (h *Handle) recordWritten(b event.Batch, done Appended) {
+func (h *Handle) recordWritten(b event.Batch, appended Appended) {
 	h.producer.Seq++
 	h.unsettled = nil
-	h.cancelIfRequested(done.CancelRequested)
+	h.cancelIfRequested(appended.CancelRequested)
 	for _, e := range b.Events {
 		if e, err := event.ParseEvent(e.Raw); err == nil && e.Header.Type.Terminal() {
-			h.terminal = &done
+			h.terminal = &appended
 			h.stop(context.Canceled)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// renewer renews the leases of all handles of one holder together. A host with a thousand runs then sends a few
-// requests per lease time, not thousands. The first handle that joins starts the renewer. The last one that
-// leaves ends it. The renewer also watches for the cancels of these runs.
+// renewer renews all leases of one holder together. A holder is the name under which a host has its leases, and a [Handle] is the
+// host's access to one leased run. A host with a thousand runs then sends a few requests per lease time, not thousands. The first
+// handle that joins starts the renewer. The last one that leaves ends it. The renewer also watches for the cancels of these runs.
 //
 // Each lease is renewed three times per lease time. After a failed renewal the next attempt comes sooner, so
 // that the lease does not expire in the meantime. Each request also includes the leases that are due soon.
@@ -175,12 +175,14 @@ func (r *renewer) renew(batch []*Handle) {
 		return
 	}
 	held := make([]Held, len(batch))
-	shortest := r.registry.leases.attempt
+	// One attempt may take Config.AttemptTimeout, but no longer than the renewal interval of any lease in the batch.
+	timeout := r.registry.leases.attempt
 	for i, h := range batch {
 		held[i] = Held{h.run.RunID, h.run.Epoch}
-		shortest = min(shortest, h.leaseTime()/3)
+		timeout = min(timeout, h.leaseTime()/3)
 	}
-	got, err := r.registry.leases.renewAll(r.ctx, r.holder, 0, held, shortest)
+	// The lease time 0 keeps the time of each lease, here and in renewOne.
+	got, err := r.registry.leases.renewAll(r.ctx, r.holder, 0, held, timeout)
 	if err != nil || len(got) != len(batch) {
 		r.registry.leases.log.DebugContext(r.ctx, "renewals failed", "holder", r.holder, "runs", len(batch), "error", err)
 		for _, h := range batch {
@@ -213,6 +215,7 @@ func (r *renewer) renewOne(h *Handle) {
 	r.failed(h)
 }
 
+// succeeded records a renewal that the cluster has accepted. The new lease time counts from began, when the request was sent.
 func (r *renewer) succeeded(h *Handle, began time.Time, cancelRequested bool) {
 	h.confirm(began)
 	h.cancelIfRequested(cancelRequested)

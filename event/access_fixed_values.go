@@ -11,12 +11,14 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// FixedRuns has the values that a grant gives to each run that its credential creates. A request with another value is
-// rejected. Fields that are not set stay the caller's choice. Its JSON is part of the API.
+// FixedRuns has the values that a grant gives to each run that its credential creates. For example, a browser's ticket can fix
+// the agent, so that the user cannot choose another one. A request with another value is rejected. Fields that are not set stay
+// the caller's choice. Its JSON is part of the API.
 type FixedRuns struct {
-	// Agent is nil if the caller chooses. An empty name stands for the hosts without one.
+	// Agent is nil if the caller chooses. An empty name gives the runs to the hosts that name no agent.
 	Agent *AgentName `json:"agent,omitempty"`
-	// OnBusy is "allow", "reject", "enqueue" or "interrupt". The caller can always choose "reject".
+	// OnBusy says what happens if the thread has an open run: "allow", "reject", "enqueue" or "interrupt". The caller can always
+	// choose "reject".
 	OnBusy string `json:"onBusy,omitempty"`
 	Limit  *Limit `json:"limit,omitempty"`
 	// Metadata is a JSON object. The caller can add other fields.
@@ -27,7 +29,7 @@ type FixedRuns struct {
 // MaxFixedMetadataBytes limits [FixedRuns.Metadata].
 const MaxFixedMetadataBytes = 4 << 10
 
-// maxFixedRunsBytes is the size of the largest encoded [FixedRuns].
+// maxFixedRunsBytes is the size of the largest encoded [FixedRuns]: metadata, agent, the limit's key, and the rest.
 const maxFixedRunsBytes = MaxFixedMetadataBytes + 2*MaxIDBytes + 40
 
 // String returns the values as JSON.
@@ -41,7 +43,7 @@ func AnyFixesRuns(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil })
 }
 
-// LevelOfGrants returns the first level whose nodes know all fields of the grants.
+// LevelOfGrants returns the first [Level] (version of the rules) whose nodes know all fields of the grants.
 func LevelOfGrants(grants []Grant) Level {
 	switch {
 	case slices.ContainsFunc(grants, func(g Grant) bool { return g.Runs != nil && g.Runs.Priority != "" }):
@@ -129,7 +131,7 @@ func (w *wireDecoder) fixedRuns(withPriority bool) *FixedRuns {
 	if w.Flag() {
 		f.Limit = &Limit{Key: w.Text(), Max: int(w.Uvarint())}
 	}
-	if metadata := w.Text(); metadata != "" { // a copy, because keys outlive their entry
+	if metadata := w.Text(); metadata != "" { // Text copies: an access key outlives the log entry that is decoded here
 		f.Metadata = []byte(metadata)
 	}
 	if withPriority {

@@ -35,7 +35,8 @@ var verbs = []Verb{MayRead, MayWrite, MayCreate, MayDelete, MayKeys, MayObserve,
 // Whole reports whether the verb applies to the whole cluster.
 func (v Verb) Whole() bool { return slices.Index(verbs, v) >= slices.Index(verbs, MayKeys) }
 
-// Grant is one permission of a key or a ticket: verbs, and the object that they apply to. Its JSON is part of the API.
+// Grant is one permission: verbs, and the object that they apply to. Its JSON is part of the API. Grants belong to an access key,
+// or to a ticket, which is a short-lived credential with a part of a key's permissions.
 type Grant struct {
 	May []Verb `json:"may"`
 	// Prefix covers everything whose id begins with it. It ends with ":" or "/", or is empty. nil: another object is
@@ -82,7 +83,8 @@ func joinVerbs(list []Verb) string {
 	return strings.Join(text, ",")
 }
 
-// ParseGrants reads a JSON array of grants. A field that is not known is an error, because it could be a limit.
+// ParseGrants reads a JSON array of grants. An unknown field is an error, because its author may have meant it as a restriction.
+// The texts of the errors have no subject: the caller puts one before them, such as "the ticket's grants".
 func ParseGrants(raw []byte) ([]Grant, error) {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields()
@@ -200,7 +202,7 @@ const (
 	objectStream
 
 	objectWithRuns     byte = 0x80 // a bit: the grant ends with its [FixedRuns]
-	objectWithPriority byte = 0x40 // a bit: they end with a priority
+	objectWithPriority byte = 0x40 // a bit: its [FixedRuns] end with a priority
 )
 
 // AppendGrants appends the encoding of grants that [CheckGrants] accepts. It is also stored, so it must stay stable:
@@ -251,7 +253,7 @@ func DecodeGrants(b []byte) ([]Grant, error) {
 }
 
 func (w *wireDecoder) grants() []Grant {
-	grants := make([]Grant, w.Count(4))
+	grants := make([]Grant, w.Count(4)) // an encoded grant has at least 4 bytes
 	for i := range grants {
 		g, may := &grants[i], w.Byte()
 		for n, v := range verbs {

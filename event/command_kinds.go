@@ -4,6 +4,9 @@ import "fmt"
 
 // Kind is the number of a command type in the Raft log. The numbers must stay stable. A node stops if it finds a kind
 // that it does not know. docs/internals/storage.md explains the notation in the comments of the encoders.
+//
+// A [Level] is a version of the rules. The leader proposes a kind only when all nodes have reached its level. The encoding of a
+// kind never changes. So a command type that gets new fields also gets a further kind, which is used only if they are set.
 type Kind uint8
 
 // The command kinds. Each has a row in the table below.
@@ -48,8 +51,8 @@ const (
 	KindDropMember Kind = 51
 	KindRaiseLevel Kind = 52
 	KindRefound    Kind = 53
-	// RaiseLevel has a second kind for LevelSteps and above. Earlier builds do not know it, so they stop at this entry.
-	// Otherwise they could apply the rest of the log and show its step records.
+	// RaiseLevel has a second kind, which is used for LevelSteps and above. It makes builds from before steps stop at this entry.
+	// Otherwise they could apply the rest of the log, and show readers the content of step records, which must stay hidden.
 	KindRequireLevel Kind = 54
 
 	KindSetRetention Kind = 60
@@ -80,12 +83,12 @@ const (
 	KindSubscribeReady      Kind = 96
 	KindOwnedSubscribeReady Kind = 97
 
-	// The commands that can create a run have a further kind, which is used with a [Sender]. That of CreateRun is also used
-	// for all that concerns retries.
+	// The commands that can create a run have a further kind, which is used if they name their credential, the [Sender].
+	// KindCreateSignedRun is also used for all that concerns retries.
 	KindCreateSignedRun     Kind = 100
 	KindSignedAppend        Kind = 101
 	KindOpenSignedRunStream Kind = 102
-	// AcquireLease has a further kind, which is used if the host knows retries.
+	// AcquireLease has a further kind, which is used if the host is new enough to execute a retry.
 	KindAcquireAnyLease Kind = 103
 	KindPatchThread     Kind = 104
 
@@ -95,14 +98,14 @@ const (
 	KindCreateEndingRun Kind = 120
 	KindTimeOut         Kind = 121
 
-	// CreateKey has a second kind, which is used if a grant fixes runs.
+	// CreateKey has a second kind, which is used if a grant sets values of the runs that the key creates: see [FixedRuns].
 	KindCreateFixingKey Kind = 130
 
 	KindSetClock Kind = 135
 
 	KindSetAgent    Kind = 140
 	KindPauseAgents Kind = 142
-	// CreateRun has a further kind, which is used with a [Job]. That of CreateKey is used if a grant fixes a priority.
+	// CreateRun has a further kind, which is used with a [Job]. CreateKey has one that is used if a grant fixes a priority.
 	KindCreateJobRun Kind = 141
 	KindCreateJobKey Kind = 143
 
@@ -136,13 +139,13 @@ type kindInfo struct {
 	level  Level // the first level that applies it
 	decode func(*wireDecoder) Command
 
-	// grows says that the command adds client data to the state: see [Grows]. finishes is called for small commands of
-	// this sort. It reports whether the command is the last one of its run or stream. nil means never.
+	// grows says that the command adds client data to the state, so a cluster with full disks rejects it: see [Grows]. The
+	// exception is a small command that ends its run or stream. finishes reports whether a command does that. nil means never.
 	grows    bool
 	finishes func(Command) bool
 
-	// cost is what applying the command can write in addition to what every command can: see [Cost]. size is the size
-	// of the encoded command, and decode returns the command.
+	// cost returns how many bytes applying the command can write to the state, beyond what [Cost] allows every command. size is
+	// the size of the encoded command, and decode returns the command. nil means 0.
 	cost func(size int, decode func() Command) int
 
 	// repeatable reports whether the command can be proposed twice: see [Repeatable].

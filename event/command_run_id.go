@@ -3,6 +3,7 @@ package event
 import "github.com/runlog/runlog/event/encoding"
 
 // This file finds out which run an encoded command is about, without the cost of decoding the events of an append.
+// [AppendCommand] is the encoder of all commands, not only of appends: it appends bytes to a buffer.
 
 // AppendTarget returns the run and the epoch of an append that [AppendCommand] encoded, without decoding its events.
 // For other commands and for an append without an epoch, ok is false.
@@ -13,7 +14,7 @@ func AppendTarget(encoded []byte) (run RunID, epoch Epoch, ok bool) {
 	switch kind {
 	case KindAppend, KindSignedAppend, KindAppendRunStream:
 	case KindCompressedAppend:
-		body.Varint() // the saved bytes
+		body.Varint() // skip the number of bytes that compression has saved
 	default:
 		return "", 0, false
 	}

@@ -7,16 +7,20 @@ package event
 //   - an append with an expected offset and events: at most one of the two is written;
 //   - a creation, a subscription, a claim, or the acquisition of a lease or lock with an idempotency key, likewise. A
 //     creation without a key and without a holder changes nothing the second time;
-//   - a deletion, a revocation, a revival, a release, a cancel, a close, a touch: the second one changes nothing;
+//   - a deletion, a revocation, a cancel, the revival or release of a lease, the close of a stream or the restart of its TTL:
+//     the second one changes nothing;
 //   - the cluster's retention and the setting of its archive, whose values are replaced.
 //
 // For other commands the result is false. A second append without these marks would write the events twice. A second
 // acquisition without a key would get another epoch. A second metadata patch could undo another patch that came in
-// between. A verdict is not repeated, because the next leader decides again.
+// between. A verdict, which the leader proposes when a time is over, is not repeated, because the next leader decides again.
 func Repeatable(c Command) bool {
 	info := c.Kind().info()
 	return info != nil && info.repeatable != nil && info.repeatable(c)
 }
+
+// The functions below are the field repeatable in the table of kinds (command_kinds.go). "numbered" refers to a producer's
+// sequence number, and "keyed" to an idempotency key.
 
 func always(Command) bool { return true }
 
@@ -29,7 +33,7 @@ func numberedAppend(c Command) bool {
 
 func numberedMessages(c Command) bool {
 	a := c.(*AppendStream)
-	return a.Producer != nil || len(a.Messages) == 0
+	return a.Producer != nil || len(a.Messages) == 0 // without messages, it can only close the stream
 }
 
 func numberedRunMessages(c Command) bool { return c.(*AppendRunStream).Producer != nil }

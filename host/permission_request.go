@@ -11,11 +11,13 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// This file handles ACP's session/request_permission. The request ends the open run with an interrupt. A client's
-// decision creates the next run (permission_response.go), and the agent then gets its response. For the agent, all
-// these runs are one turn.
+// Before a coding agent runs a tool, it can ask for permission with session/request_permission of the Agent Client Protocol
+// (ACP). This file handles that request. It ends the open run with an interrupt. A client's decision creates the next run
+// (permission_response.go), and the agent then gets its response. For the agent, all these runs are one turn: its work on one
+// prompt.
 //
-// Only one interrupt is open at a time (turn.openRequest). Further requests wait in the session's queue.
+// Only one interrupt is open at a time (turn.openRequest). Further requests wait in the session's queue. A run's scribe
+// translates the agent's messages into events.
 
 // permissionRequest is a request of the agent that waits for a decision.
 type permissionRequest struct {
@@ -96,8 +98,8 @@ func (s *session) removePermissionRequests(matches func(*permissionRequest) bool
 	return removed
 }
 
-// nextPermissionRequest detaches the open run, and returns it with the first queued request and the other ones. If
-// there is no open run or no request, it does nothing.
+// nextPermissionRequest takes the first request from the queue. It also takes the open run from the session, because that
+// request will end it. others are the requests that stay in the queue. Without an open run or a request, it does nothing.
 func (s *session) nextPermissionRequest() (request *permissionRequest, run *heldRun, others []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,14 +124,14 @@ func (t *turn) raiseInterrupt() {
 		return
 	}
 	request.id, t.openRequest = interruptID(run.id(), run.handle.Epoch()), request
-	run.writeLast(func(s *translation.Scribe) []event.Event {
+	run.writeLast(func(scribe *translation.Scribe) []event.Event {
 		// Announce writes the tool call that a request is about. The calls of the waiting requests are written too, so that the
 		// user sees them. Ask then ends the run with the interrupt.
-		out := s.Announce(request.params)
+		out := scribe.Announce(request.params)
 		for _, other := range others {
-			out = append(out, s.Announce(other.params)...)
+			out = append(out, scribe.Announce(other.params)...)
 		}
-		return append(out, s.Ask(run.thread(), request.id, request.params)...)
+		return append(out, scribe.Ask(run.thread(), request.id, request.params)...)
 	})
 	t.host.spawn(func() {
 		defer close(request.stored)
@@ -150,7 +152,7 @@ func (t *turn) cancelPermissionRequests() {
 // cancelQueuedRequests responds with "cancelled" to the queued requests. It first writes the tool call of each one to the run.
 func (t *turn) cancelQueuedRequests() {
 	for _, request := range t.session.removePermissionRequests(func(*permissionRequest) bool { return true }) {
-		t.run.write(func(s *translation.Scribe) []event.Event { return s.Announce(request.params) })
+		t.run.write(func(scribe *translation.Scribe) []event.Event { return scribe.Announce(request.params) })
 		request.respond(translation.CancelledAnswer)
 	}
 }
@@ -179,8 +181,8 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	if !ok {
 		return false
 	}
-	// The new run continues the tool calls of the interrupted one. Before the agent gets the decision, the run must record that it
-	// does, for the case that this host dies. If that write fails, the agent gets nothing.
+	// The new run continues the tool calls of the interrupted one. markHanded stores in the run that the agent is about to get
+	// the decision, so that the next host knows it if this one dies. If that write fails, the agent gets nothing.
 	run.scribe = t.run.scribe.Continue(run.id(), run.handle.Epoch())
 	if run.markHanded(t.nativeID) != nil {
 		run.endAfterStop()
@@ -199,8 +201,8 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	}
 	t.openRequest = nil
 	t.attachRun(run)
-	run.write(func(s *translation.Scribe) []event.Event {
-		s.Answered(response)
+	run.write(func(scribe *translation.Scribe) []event.Event {
+		scribe.Answered(response)
 		return nil
 	})
 	request.respond(response)

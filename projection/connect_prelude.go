@@ -5,17 +5,22 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A client can join a run in the middle of a text or a tool call. It would reject the next event, because it has not seen the
+// start. This file builds the events that such a client gets first.
+//
+// A span is something that has a start event and is not closed yet: a text, reasoning, tool call, step or subagent. A chunk
+// stream is a text, reasoning or call that is written with *_CHUNK events, of which only the first needs an id.
+
 // Prelude returns events that bring a standard AG-UI client to the state of a transcript and a state fold. After them,
 // the rest of the run can be sent unchanged: the client's verifier accepts it, and the client ends up with the messages
 // of the whole run. The events are, in this order:
 //
 //  1. RUN_STARTED.
 //  2. STATE_SNAPSHOT, if the run has set the state.
-//  3. The start events of messages that a snapshot has removed while they were open. The next event removes them again, but
-//     their ids stay valid.
-//  4. MESSAGES_SNAPSHOT.
-//  5. The start event of each open text, reasoning, call, step and subagent, in the order in which they were opened. A call
-//     also gets its arguments so far.
+//  3. The start events of spans whose message is gone, because a MESSAGES_SNAPSHOT of the run has removed it. The client then
+//     accepts the remaining events of these spans. Number 4 removes their messages again.
+//  4. MESSAGES_SNAPSHOT, with the transcript.
+//  5. The start event of each other span, in the order in which they were opened. A call also gets its arguments so far.
 //  6. For each chunk stream, a chunk with its id, so that later chunks without an id find their stream.
 //
 // run and thread belong to the run that the client joins. It must be the last run in transcript. transcript and state
@@ -24,8 +29,9 @@ func Prelude(run event.RunID, thread event.ThreadID, transcript, state Fold) [][
 	return prelude(run, thread, transcript.(*transcriptFold), state, nil)
 }
 
-// prelude returns the events of Prelude, with first before the MESSAGES_SNAPSHOT if first is not nil.
-func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fold, first []byte) [][]byte {
+// prelude returns the events of Prelude. If clearingSnapshot is not nil, it comes before the MESSAGES_SNAPSHOT, and makes the
+// client drop the messages that it has: see [Connect].
+func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fold, clearingSnapshot []byte) [][]byte {
 	started := appendField([]byte(`{"type":"RUN_STARTED"`), "threadId", quote(string(thread)))
 	out := [][]byte{append(appendField(started, "runId", quote(string(run))), '}')}
 	if s, ok := state.(*stateFold); ok && s.set {
@@ -38,8 +44,8 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 			out = append(out, t.startOfRemoved(k))
 		}
 	}
-	if first != nil {
-		out = append(out, first)
+	if clearingSnapshot != nil {
+		out = append(out, clearingSnapshot)
 	}
 	b := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
 	out = append(out, append(b, '}'))
@@ -74,13 +80,13 @@ func (t *transcriptFold) reopenChunkStreams() (out [][]byte) {
 	return out
 }
 
-// argumentsSoFar returns the arguments so far of a call that continues, as a JSON string. It returns "" if there are none, or if
-// the next arguments replace them. The arguments must be sent again, because the call's start event replaces those of
-// the snapshot in the client.
+// argumentsSoFar returns the arguments that an open call has got, as a JSON string. They must be sent again, because the call's
+// start event replaces those of the snapshot in the client. It returns "" if there are none, or if the run has restarted the
+// call, so that its next arguments replace the old ones.
 func (t *transcriptFold) argumentsSoFar(key string) string {
 	ref, ok := t.conv.calls[key]
-	// t.streaming has the calls whose arguments are being sent. Its value says that the call was started again.
-	if replaces, streaming := t.streaming[key]; !ok || !streaming || replaces || len(ref.call.args) == 0 {
+	// t.streaming has an entry for each call whose arguments are being sent.
+	if restarted, streaming := t.streaming[key]; !ok || !streaming || restarted || len(ref.call.args) == 0 {
 		return ""
 	}
 	return quoted(ref.call.args)

@@ -5,10 +5,11 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// An open run can take the messages of a queued run from its inbox. A CUSTOM event then brings them into its transcript. This
-// file writes and reads that event.
+// A user can send a message while a run is still open. The message becomes a run that is queued in the thread, and such runs are
+// the open run's inbox. If the open run takes their messages, a CUSTOM event brings them into its transcript. This file writes
+// and reads that event.
 
-// Taken messages also get text events, but only if they are within these limits.
+// Within these limits, taken messages are also written as TEXT_MESSAGE_* events, for clients that ignore the CUSTOM event.
 const (
 	maxTakenTexts     = 20
 	maxTakenTextBytes = 64 << 10
@@ -58,7 +59,8 @@ func takenEvent(run event.RunID, messages []byte) []byte {
 func takenAsText(messages []*message) (events [][]byte) {
 	size := 0
 	for i, m := range messages {
-		// Text events can write only a user message with an id and a plain text, without further fields.
+		// Text events can write only a user message with an id and a plain text, without further fields. m.id is a JSON string,
+		// so an empty id consists of two quotes.
 		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.subagent == ""
 		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
 			return nil

@@ -32,11 +32,11 @@ import (
 // An id that uniqueIDs created can come back in an event, because hosts and clients read it from transcripts. It then
 // refers to the same message or call as in the transcript.
 type uniqueIDs struct {
-	run      uint64 // the current run's number in its thread, from 1
-	ended    bool   // it has processed the run's terminal event, so a RUN_STARTED begins the next run
-	thinking thinkingConverter
-	turn     turnIDs
-	level15  bool // see [KindLevel15Transcript]
+	run      uint64            // the current run's number in its thread, from 1
+	ended    bool              // it has processed the run's terminal event, so a RUN_STARTED begins the next run
+	thinking thinkingConverter // gives ids to the old THINKING_* events, which have none
+	turn     turnIDs           // the user message and the calls of the current turn
+	level15  bool              // use the older rules on which the steps of old runs depend: see [KindLevel15Transcript]
 
 	used   map[uint64]uint64  // ids in use, hashed: the number of the run that first used them
 	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
@@ -48,7 +48,7 @@ type uniqueIDs struct {
 	results        map[uint64]uint64      // by hash of a tool message's id: the hash of its call
 	activities     map[string]string      // the unique ids of activities, by the producer's id
 	interruptCalls map[string]string      // by interrupt: its call, if the call's id was replaced
-	withdrawn      map[uint64]bool        // unique ids of withdrawn messages and calls, hashed
+	withdrawn      map[uint64]bool        // hashed unique ids of what was removed from the transcript, as by a retry
 }
 
 // idSpace is the range in which ids are unique. A message and a call can have the same id.
@@ -121,8 +121,9 @@ func hashID(space idSpace, id string) uint64 {
 	return h
 }
 
-// hashOfInput returns a second key in [uniqueIDs.used] for a message that came in a run's input. Under its normal key, such a message
-// is recorded as older than the run. This key records which run's input has brought it, for [uniqueIDs.runOf].
+// hashOfInput returns a second key in [uniqueIDs.used] for a message that came in a run's input. For example, the input of run 5
+// brings m1. The normal key of m1 then has the value 4, because an input counts as older than its run. This key has the value 5,
+// which [uniqueIDs.runOf] needs.
 func hashOfInput(id string) uint64 { return hashID(messageIDs, id) + 1 }
 
 // runOf returns the number of the run that has brought the message with a unique id.
@@ -157,9 +158,9 @@ func (n *uniqueIDs) allocate(space idSpace, id string, count int) (string, int) 
 
 // These marks begin the suffixes that make an id unique. They contain only characters that model providers allow in ids.
 const (
-	countMark   = "--"
-	runMark     = "--r"
-	messageMark = "--m" // only for [conversation.resolveID], so uniqueIDs never creates the same id
+	countMark   = "--"  // before the number of the use
+	runMark     = "--r" // before the number of the run
+	messageMark = "--m" // only [conversation.resolveID] adds it, so its ids differ from those of uniqueIDs
 )
 
 // numbered returns the id for use number count within one run.
@@ -258,8 +259,9 @@ func (n *uniqueIDs) call(id string) string {
 	return n.latest(callIDs, id)
 }
 
-// callOfResult is [uniqueIDs.call] for a result. A client can have read the id in the projection of one run, where the call has
-// another suffix than in its thread.
+// callOfResult is [uniqueIDs.call] for the call that a tool result names. A client can have read that id in the projection of one
+// run, where the call has another suffix than in its thread. So if no call has the id, the result belongs to the call that waits
+// under the id without its suffix.
 func (n *uniqueIDs) callOfResult(id string) string {
 	uniqueID := n.call(id)
 	if c := n.waiting(withoutSuffix(id)); c != nil && !n.level15 && !n.isUsed(callIDs, uniqueID) {
@@ -280,7 +282,8 @@ func (n *uniqueIDs) addCall(id string) *callUse {
 	return c
 }
 
-// addAliases registers a call under the ids that transcripts show for it: in the thread's transcript and in its run's own.
+// addAliases registers a call under the ids that transcripts show for it, such as c1--2--r5 in the thread's transcript, and c1--2
+// in its run's own.
 func (n *uniqueIDs) addAliases(id string, c *callUse) {
 	for _, uniqueID := range []string{c.uniqueID, numbered(id, c.count)} {
 		if uniqueID != id && n.aliases[uniqueID] == nil {
@@ -299,6 +302,7 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 		if !c.hasResult {
 			c.hasResult, n.withResult = true, append(n.withResult, c.id)
 		}
+		// Aliases are only for calls without a result. Remove the two that addAliases has added.
 		runSuffix := runMark + strconv.FormatUint(n.used[hashID(callIDs, uniqueID)], 10)
 		for _, id := range []string{uniqueID, strings.TrimSuffix(uniqueID, runSuffix)} {
 			if n.aliases[id] == c {
@@ -309,16 +313,15 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 	n.recordAsOlder(callIDs, uniqueID)
 }
 
-// owner returns the unique id of the message that holds a new tool call. id is the producer's id of the call, and call is its unique
-// id. The message is the parent that the event names, if that can have calls. Otherwise it is a new message with the call's id, as
-// in AG-UI's client.
-func (n *uniqueIDs) owner(parent, id, call string) string {
+// owner returns the unique id of the message that holds a new tool call. id is the producer's id of the call. The message is the
+// parent that the event names, if that can have calls. Otherwise it is a new message with the call's id, as in AG-UI's client.
+func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 	if parent != "" {
 		if m := n.text(parent, true); m.assistant {
 			return m.uniqueID
 		}
 	}
-	uniqueID, count := n.allocate(messageIDs, call, 1)
+	uniqueID, count := n.allocate(messageIDs, uniqueCallID, 1)
 	if n.messages[id] == nil {
 		put(&n.messages, id, &messageUse{uniqueID: uniqueID, assistant: true, count: count, ofCall: true})
 	}
@@ -328,10 +331,10 @@ func (n *uniqueIDs) owner(parent, id, call string) string {
 // maxResultSearch limits the search for a result to correct, if many results have the same id.
 const maxResultSearch = 16
 
-// result returns the unique id for the message of a tool result. id is the producer's message id, and call is the unique id of the
-// call. If the call already has a result with this message id, the new result corrects it, and gets the same unique id.
-func (n *uniqueIDs) result(id, call string) string {
-	callHash := hashID(callIDs, call)
+// result returns the unique id for the message of a tool result. id is the producer's message id. If the call already has a
+// result with this message id, the new result corrects it, and gets the same unique id.
+func (n *uniqueIDs) result(id, uniqueCallID string) string {
+	callHash := hashID(callIDs, uniqueCallID)
 	uses := n.reused[idKey{messageIDs, id}]
 	if len(uses) == 0 && n.results[hashID(messageIDs, id)] == callHash {
 		return id

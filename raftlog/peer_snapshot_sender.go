@@ -13,8 +13,9 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
-// snapshotSender is a transport that exports the state only for a member that responds. Raft opens a snapshot before it
-// dials, and tries again every ten seconds while the member is down.
+// snapshotSender is the transport with which the leader sends a snapshot to a member that is far behind. For that it must export
+// its whole state to a file, which is expensive. Raft opens a snapshot before it dials, and tries again every ten seconds while
+// the member is down. So the sender first checks that the member responds, and only then exports.
 type snapshotSender struct {
 	transport.Full
 	requests *peer.Client
@@ -28,12 +29,12 @@ const probeBytes = 32 << 10
 func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	// A node's own snapshot has no content on disk. Unexported is its placeholder, and Export writes the state to a temporary
 	// file. Raft has put the placeholder's size into args, so the size is replaced, too.
-	if marker, ok := data.(*snapshot.Unexported); ok {
+	if placeholder, ok := data.(*snapshot.Unexported); ok {
 		if err := s.probe(target); err != nil {
 			return fmt.Errorf("the member does not respond to a message of %d KiB: %w", probeBytes>>10, err)
 		}
 		s.exports.Add(1)
-		meta, state, err := marker.Export()
+		meta, state, err := placeholder.Export()
 		s.exports.Add(-1)
 		if err != nil {
 			return err

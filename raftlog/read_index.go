@@ -61,10 +61,10 @@ func (r *readIndexer) retryRequest(ctx context.Context, request func(context.Con
 		if err == nil {
 			return index, nil
 		}
-		switch end := r.leadership.pause(ctx, changed); {
-		case errors.Is(end, ErrClosed):
+		switch pauseErr := r.leadership.pause(ctx, changed); {
+		case errors.Is(pauseErr, ErrClosed):
 			return 0, fmt.Errorf("%w: %w", ErrUnavailable, ErrClosed)
-		case end != nil:
+		case pauseErr != nil:
 			return 0, fmt.Errorf("%w: read index: %w", ErrUnavailable, err)
 		}
 	}
@@ -72,6 +72,8 @@ func (r *readIndexer) retryRequest(ctx context.Context, request func(context.Con
 
 // index asks the leader how far the log is committed. The leader can be this node.
 func (r *readIndexer) index(ctx context.Context) (uint64, error) {
+	// leaderTerm is set only on the leader. quick.await confirms with one round trip that a majority still follows this node,
+	// and returns the index.
 	if r.leadership.leaderTerm.Load() != nil {
 		return r.quorumCheck.quick.await(ctx)
 	}
@@ -99,9 +101,9 @@ func (s *service) ReadIndex(reader *ReadIndexArgs, reply *ReadIndexReply) (err e
 	if err := s.n.started(); err != nil {
 		return err
 	}
-	// Shortcut: in a cluster of three, the leader and the reading follower are a majority, so no other node must be asked. The
-	// roster has each member's data directory. It excludes a node that was replaced and still has a connection, which must not
-	// confirm the term for the new node with its id.
+	// Shortcut: in a cluster of three, the leader and the reading follower are a majority, so no other node must be asked. But
+	// a node that was replaced can still have a connection, and must not count for the new node with its id. So the reader's
+	// data directory must be the one in the roster, which is the list of members.
 	if member, ok := s.n.state.Roster().Member(reader.NodeID); ok && member.DirID == reader.DirID {
 		if reply.Index, err = s.n.quorumCheck.confirmedByReader(raft.ServerID(reader.NodeID), reader.Term); err == nil {
 			return nil

@@ -50,7 +50,7 @@ type Config struct {
 
 	Security     Security
 	Origins      []gateway.Origin // of web pages that may use the node
-	CheckOrigins bool             // an open node rejects other web pages on every address, and not only on loopback
+	CheckOrigins bool             // without access control, reject other web pages on every address, not only on loopback
 	WebhookAllow []netip.Prefix   // private or loopback networks to which webhooks may be sent
 
 	// Archive has the bucket to which ended runs and the continuous backup go. It is optional. All nodes need the same
@@ -95,7 +95,7 @@ type Config struct {
 	//
 	// Deprecated: The manual always has the commands and flags of runlog.
 	Commands func() string
-	// Advise returns what the operator can do about an error of joining, or "". It is optional.
+	// Advise gets the error of a failed attempt to join a cluster. It returns advice for the operator, or "". It is optional.
 	Advise func(error) string
 	// OnAbandon is called after a serious error, before the node closes its connections. The process should then end
 	// soon, because the node's files stay open, and Run can hang if the disk hangs. It is optional.
@@ -126,8 +126,8 @@ func (c *Config) complete() error {
 
 // check rejects missing values, and values that do not fit together.
 func (c *Config) check() error {
-	// open says that the node has no TLS and no access control, and that nobody has allowed this for other machines.
-	open := c.Security.Folder == nil && !c.Security.Insecure
+	// Without TLS and access control, the node may listen only on loopback, unless Insecure allows more.
+	loopbackOnly := c.Security.Folder == nil && !c.Security.Insecure
 	switch {
 	case c.ID == "" || c.Dir == "" || c.HTTPAddr == "" || c.RaftAddr == "":
 		return errors.New("server: ID, Dir, HTTPAddr and RaftAddr are required")
@@ -137,7 +137,7 @@ func (c *Config) check() error {
 		return errors.New("server: TraceRuns needs Traces, and TraceTexts needs TraceRuns")
 	case c.Skips && len(c.Bootstrap) != 1:
 		return errors.New("server: Skips needs a cluster of one node")
-	case open && !(address.Loopback(c.HTTPAddr) && address.Loopback(c.RaftAddr)):
+	case loopbackOnly && !(address.Loopback(c.HTTPAddr) && address.Loopback(c.RaftAddr)):
 		return errors.New("server: other machines can reach the node: set Security.Folder, or allow it with Security.Insecure")
 	case c.DebugAddr != "" && !address.Loopback(c.DebugAddr):
 		return errors.New("server: DebugAddr must be a loopback address")

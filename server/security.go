@@ -20,7 +20,8 @@ import (
 
 // Security says who can use a node. The zero value allows everybody, and only on loopback addresses.
 type Security struct {
-	// Folder turns on TLS and access control. [secure.Open] reads it. [Run] reads it again when its files change.
+	// Folder turns on TLS and access control. It has the node's certificate, the CAs of the other nodes, and the public root
+	// keys. [secure.Open] reads it. [Run] reads it again when its files change.
 	Folder *secure.Folder
 	// Transition also accepts connections without TLS and requests without a credential, while the cluster becomes secure.
 	Transition bool
@@ -105,8 +106,9 @@ func (s Security) withTLS(l net.Listener) net.Listener {
 	return s.Folder.Listen(l, s.Transition, openfiles.Own().Greeted)
 }
 
-// Trust returns the TLS configuration with which this node asks a cluster to add it. It shows the node's certificate. nil
-// is the default. A proxy in front of the cluster can have a certificate of another CA, which is then in the access file.
+// Trust returns the TLS configuration with which this node asks a cluster to add it. It shows the node's certificate. Without a
+// Folder the result is nil, which means Go's default. A proxy in front of the cluster can have a certificate of another CA, which
+// is then in the access file.
 func (s Security) Trust(access *client.Access) (*tls.Config, error) {
 	if s.Folder == nil {
 		return nil, nil

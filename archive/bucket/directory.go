@@ -22,7 +22,7 @@ import (
 // renamed, so an object appears completely or not at all.
 
 const (
-	// The log and the bases contain signing keys, so other users get no access.
+	// The backup of the Raft log and of the state contains signing keys, so other users get no access.
 	folderMode = 0o770
 	fileMode   = 0o660
 
@@ -39,6 +39,7 @@ func openDirectory(name string, create bool) (Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	// checkAtStart gives up without an error if the file system hangs, because a node must start while its archive is down.
 	return directory(root), checkAtStart(func() error {
 		if create {
 			if err := makeFolder(root, ""); err != nil {
@@ -60,6 +61,7 @@ func (d directory) Put(ctx context.Context, key string, r io.Reader) error {
 	return d.failed("write", key, d.write(ctx, key, r, func() error { return nil }))
 }
 
+// Swap implements [Store]. It is not atomic: it compares the old content directly before the rename.
 func (d directory) Swap(ctx context.Context, key string, old, next []byte) error {
 	return d.failed("replace", key, d.write(ctx, key, bytes.NewReader(next), func() error {
 		found, err := os.ReadFile(d.path(key))
@@ -168,7 +170,7 @@ func (d directory) Folders(ctx context.Context, folder string) ([]string, error)
 			return nil
 		}
 		names = append(names, name)
-		return fs.SkipDir
+		return fs.SkipDir // one object is enough to list the folder
 	})
 	if err != nil {
 		return nil, d.failed("list", folder, err)

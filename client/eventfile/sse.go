@@ -52,14 +52,14 @@ func (s *streamText) Read(p []byte) (int, error) {
 		if len(line) == 0 {
 			return 0, err
 		}
-		whole := line[len(line)-1] == '\n'
+		endsLine := line[len(line)-1] == '\n'
 		if !s.mid {
 			line, s.drop = data(line)
 		}
-		// A dropped line leaves only its line break.
-		if s.mid = !whole; s.drop {
+		// The next part continues this line unless it has ended. A dropped line leaves only its line break.
+		if s.mid = !endsLine; s.drop {
 			line = nil
-			if whole {
+			if endsLine {
 				line = []byte("\n")
 			}
 		}

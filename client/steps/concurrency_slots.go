@@ -13,33 +13,36 @@ import (
 
 // slotPool enforces [Host.Concurrency]. Each run on which the host works has a slot. A run that only waits for its
 // children gives up its slot meanwhile (concurrency_yield.go).
+//
+// The host gets runs with a claim, a request that waits until the cluster has some. While a claim is open (it has no response
+// yet), the pool reserves slots for the runs that it may bring.
 type slotPool struct {
 	limit int
-	freed chan struct{} // gets a token when a slot is left
+	freed chan struct{} // gets a token when a run gives up its slot
 
-	// A slot is free, taken by a run, or reserved for the claim that the host has sent. A run that wants its slot back has
-	// priority over that claim, and closes wanted to end the claim's wait.
+	// A slot is free, taken by a run, or reserved for the open claim. A run that wants its slot back has priority over that
+	// claim. If no slot is free, the pool closes wanted, and the host then ends the claim.
 	mu       sync.Mutex
 	reserved int                   // for the open claim
 	wanted   chan struct{}         // closed when a run waits for a slot. nil if that has happened, or no claim is open
-	runs     int                   // with or without a slot
+	runs     int                   // all runs on this host, with or without a slot
 	taken    int                   // runs with a slot
-	waiting  []*slot               // they get the next free slots, before any claim
+	waiting  []*slot               // runs that want a slot back. They get the next free slots, before any claim
 	left     time.Time             // when a run last ended, or when the host began
 	newest   map[event.RunID]*slot // the work at the highest epoch, for each run on this host
 }
 
-// slot stands for the work on one claimed run at one epoch. It exists until that work ends. Its field taken says whether
-// the run counts against the concurrency at present.
+// slot is one run's entry in the pool, for the work at one epoch. The entry exists until that work ends, also while the run has
+// given up its slot. Its field taken says whether the run counts against the concurrency at present.
 type slot struct {
 	pool    *slotPool
 	claimed client.ClaimedRun
 	logger  *slog.Logger // of the host
 	stop    context.CancelCauseFunc
-	before  <-chan struct{} // the done of an older epoch on this host, or nil
-	done    chan struct{}
+	before  <-chan struct{} // closed when this host's work on the run at an older epoch has ended. nil: there is none
+	done    chan struct{}   // closed when the work at this epoch has ended
 
-	// The following are those of the call of Serve that has claimed the run.
+	// The following come from the call of Serve that has claimed the run.
 	instance  string // the name under which the host gives a run back
 	testClock *testClock
 

@@ -27,7 +27,7 @@ type cause struct {
 	Code    any      `json:"code,omitempty"` // a string or a number
 	Status  int64    `json:"status,omitempty"`
 	Marks   []string `json:"is,omitempty"` // see markOf
-	// Refusal is a text of runlog itself, so readers may see it.
+	// Refusal is the text of an [event.TooLarge] in the tree. runlog itself has written it, so readers of the run may see it.
 	Refusal string `json:"refusal,omitempty"`
 	// Public is what the program has chosen to tell readers.
 	Public *publicText `json:"public,omitempty"`
@@ -38,7 +38,7 @@ const marksField = "is"
 
 func (c cause) encode() json.RawMessage { return encode(c).Raw }
 
-// causeOf describes the first error of a tree.
+// causeOf describes the outermost error of a tree. The wrapped errors can supply its name, code and status.
 func causeOf(tree []error) cause {
 	// The name is that of the first type that is no mere wrapper from fmt.Errorf or errors.Join.
 	named := tree[0]
@@ -51,8 +51,8 @@ func causeOf(tree []error) cause {
 	c := cause{Name: clipped(typeOf(named)), Message: clipped(tree[0].Error()), Marks: marksOf(tree), Public: publicIn(tree)}
 	// Go from the inside out, so that the code and the status of the outermost error win.
 	for _, e := range slices.Backward(tree) {
-		if limit, ok := e.(*event.TooLarge); ok {
-			c.Refusal = clipped(limit.Error())
+		if tooLarge, ok := e.(*event.TooLarge); ok {
+			c.Refusal = clipped(tooLarge.Error())
 		}
 		if code := firstProperty(e, isCode, "Code", "ErrorCode"); code.CanInt() {
 			c.Code = code.Int()
@@ -122,7 +122,7 @@ func markOf(err error) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// marksOf returns the marks of the errors that the first error of a tree matches.
+// marksOf returns the marks of the errors that errors.Is finds in the outermost error of a tree.
 func marksOf(tree []error) (marks []string) {
 	add := func(more ...string) {
 		for _, m := range more {

@@ -14,16 +14,19 @@ import (
 
 var errReturned = errors.New("steps: the agent has returned, so no step can begin")
 
-// openSteps tracks the open steps of a run. A step is open from its call until it returns. With that, the host knows when
-// the run only waits, so that the waiter (wait_scheduler.go) can release it. It also knows when a drain has let all steps
-// finish, and when the run can end after its agent has returned.
+// openSteps tracks the open steps of a run. A step is open from its call until it returns. It belongs to a scope: the agent, or
+// the function of the step that has called it. The host needs the open steps for three decisions:
 //
-// An open step does no work in three cases: it is parked (it waits for a time, a message or a child), a drain holds it back,
-// or it encloses other open steps.
+//   - If all of them only wait, the waiter (the goroutine of wait_scheduler.go) can release the run.
+//   - In a drain, which is a graceful stop of the host, the work on the run ends when no step can finish any more.
+//   - After the agent has returned, the run can end when no step is open.
+//
+// An open step does no work in three cases: it is parked (it waits for a time, a message or a child), a drain does not let it
+// start, or it encloses other open steps.
 type openSteps struct {
 	writer  *runWriter
 	changed chan struct{}        // gets a token after a change that can concern the waiter
-	ended   atomic.Pointer[wait] // the wait that has got its result last
+	ended   atomic.Pointer[wait] // the wait that has got its result last. The waiter compares the next one with it
 
 	mu        sync.Mutex
 	exited    sync.Cond // signalled when the last open step of a scope returns
@@ -33,8 +36,8 @@ type openSteps struct {
 	heldBack  int             // open steps that a drain does not let start
 	parked    waits           // open steps that wait
 	closed    bool            // no step can begin
-	// unusedResults counts the steps that have returned, minus those that were called afterwards. If it is above 0, a
-	// goroutine may still be working on a result outside steps, so the waiter waits longer before it releases the run.
+	// unusedResults estimates how many goroutines are busy between two steps. It rises when a step returns, and falls when a
+	// step is called, but not below 0. While it is above 0, the waiter waits longer before it releases the run.
 	unusedResults int
 	last          time.Time // of the last change
 }
@@ -51,7 +54,8 @@ func (a *openSteps) change(f func()) {
 	defer a.mu.Unlock()
 	f()
 	a.last = time.Now()
-	// A drain holds a step back, no other step works, and no wait is worth finishing.
+	// The drain is over if it holds a step back, no other step works, and no parked wait is worth waiting for. finishInDrain
+	// finds such waits, for example a short sleep inside another step.
 	if a.heldBack > 0 && a.onlyWaits() && !a.parked.finishInDrain() {
 		a.writer.stop(ErrDrained)
 	}
@@ -66,8 +70,8 @@ func (a *openSteps) wake() {
 	}
 }
 
-// onlyWaits reports whether steps are open, and none of them works. A parked wait that is about to give up counts as work.
-// The caller holds the mutex.
+// onlyWaits reports whether steps are open, and none of them works. An unwanted wait, such as one whose context has ended,
+// counts as work, because its step is about to return. The caller holds the mutex.
 func (a *openSteps) onlyWaits() bool {
 	return a.open > 0 && a.open == a.enclosing+a.heldBack+len(a.parked) && !slices.ContainsFunc(a.parked, (*wait).unwanted)
 }
@@ -175,9 +179,9 @@ func (a *openSteps) unpark(w *wait) (found bool) {
 	return found
 }
 
-// resume records that a step continues a wait of an earlier host, and does not know its state yet. Meanwhile no other wait
-// of the scope gets its result, because this one may have ended first. The caller must call the result when the wait is
-// parked or has ended, and may call it again.
+// resume is called when a step continues a wait of an earlier host, and has not yet found out whether that wait is over. It may
+// have ended before the other waits of the scope, so none of these gets its result meanwhile. The caller must call resumed
+// when the wait is parked or has ended. Further calls of resumed do nothing.
 func (a *openSteps) resume(s *scope) (resumed func()) {
 	a.change(func() { s.resuming++ })
 	return sync.OnceFunc(func() { a.change(func() { s.resuming-- }) })

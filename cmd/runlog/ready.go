@@ -30,7 +30,8 @@ const readyTimeout = 3 * time.Second
 // Run returns an error that says which node is not ready.
 func (c *readyCmd) Run(ctx context.Context, all *commandLine) error {
 	node, _ := settingsOfNode(string(all.Config)) // wrong settings are for serve and doctor to report
-	// If the configuration or the environment names a data directory, this command runs beside a node, as its health check.
+	// besideNode is true if the configuration or the environment names a data directory. This command is then that node's
+	// health check.
 	hc, err := c.connect(node != nil && node.Data != "" || os.Getenv("RUNLOG_DATA") != "")
 	if err != nil {
 		return err
@@ -55,9 +56,9 @@ func (c *readyCmd) Run(ctx context.Context, all *commandLine) error {
 	}
 }
 
-// connect sets the default servers, and returns a client that trusts the CA of the access file. It sends no credential,
-// because health checks need none. besideNode means that this is the health check of a node. An access file is then the
-// one with which the node joins, and its servers are other nodes.
+// connect sets the default servers, and returns a client that trusts the CA of the access file. That file (--access) has a
+// cluster's URLs, its CA and a credential. The client sends no credential, because health checks need none. If besideNode is
+// true, the access file is the one with which the node joins. Its servers are other nodes, so they are not the default.
 func (c *readyCmd) connect(besideNode bool) (*http.Client, error) {
 	const local = "http://127.0.0.1:4437"
 	if len(c.Server) == 0 && (besideNode || c.Access == "") {

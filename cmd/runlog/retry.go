@@ -13,8 +13,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// retryCmd continues runs that have failed or are lost. A retry is a new run, which keeps the finished steps of the old one. No
-// filter comes from the environment or from a file, so only the command line decides which runs go on.
+// retryCmd continues runs that have failed, or are lost because no host took them over in time. A retry is a new run, which keeps
+// the finished steps of the old one. A child is a run that another run, its caller, has created.
+//
+// No filter comes from the environment or from a file, so only the command line decides which runs go on.
 type retryCmd struct {
 	Runs []event.RunID `arg:"" optional:"" name:"run" help:"The ids of the runs. Without them, the filters select the runs."`
 	cli.Connection
@@ -49,9 +51,11 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.From != nil && c.RetryKept {
 		return cli.UsageError("--retry-kept cannot be used together with --from")
 	}
+	// The user must name runs or use filters, but not both.
 	if err := c.Check(len(c.Runs) > 0, filtered); err != nil {
 		return err
 	}
+	// Filters would miss runs if the addresses belong to different clusters. ConnectToOne rejects such addresses.
 	connect := c.Connect
 	if filtered {
 		connect = c.ConnectToOne
@@ -105,7 +109,7 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 		if q.Status != status {
 			continue
 		}
-		for run, err := range cl.RunsWith(ctx, q, cli.Latest) {
+		for run, err := range cl.RunsWith(ctx, q, cli.Latest) { // a linearizable read
 			if err != nil {
 				return nil, err
 			}

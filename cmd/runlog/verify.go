@@ -126,7 +126,8 @@ func (c *verifyCmd) part(ctx context.Context, t *cli.Terminal) error {
 	return json.NewEncoder(t.Out).Encode(report)
 }
 
-// file checks a backup. It restores the backup into a temporary directory to check the chains of its runs.
+// file checks a backup. It restores the backup into a temporary directory to check each run's chain, which is a rolling hash over
+// its records.
 func (c *verifyCmd) file(ctx context.Context, t *cli.Terminal) error {
 	f, err := os.Open(c.Path)
 	if err != nil {
@@ -162,6 +163,7 @@ func (c *verifyCmd) archive(ctx context.Context, t *cli.Terminal) error {
 			return errors.Join(append(problems, fmt.Errorf("cluster %s: %w", id, err))...)
 		}
 		printArchiveReport(t, id, &r)
+		// withUntil adds advice to a problem that lets a restore reach only an earlier entry.
 		for _, p := range r.Problems {
 			problems = append(problems, fmt.Errorf("cluster %s: %w", id, withUntil(p)))
 		}
@@ -172,7 +174,8 @@ func (c *verifyCmd) archive(ctx context.Context, t *cli.Terminal) error {
 	return errors.Join(problems...)
 }
 
-// printArchiveReport prints all but the problems, which become the command's error.
+// printArchiveReport prints all but the problems, which become the command's error. In the archive, a base is a copy of the
+// state, log objects have the Raft entries after it, and a pack has many ended runs.
 func printArchiveReport(t *cli.Terminal, cluster string, r *backup.Report) {
 	count := func(n int, noun string) string { return cli.Plural(uint64(n), noun) }
 	intact := strings.Join([]string{count(r.Bases, "base"), count(r.LogObjects, "log object"), count(r.Packs, "pack"), count(r.Tables, "table file")}, ", ")

@@ -8,9 +8,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Ending returns the error that ends an alignment. Usually this is err. But if the log differs from the replay only
-// because the cluster has closed the run, the error is a *[RunEnded]: the new host came too late, and its replay is
-// correct. run must be the state of the run when the log was read.
+// A new host can replay a run from its start. An alignment compares that replay with the log. If the host comes too late, the
+// cluster has ended the run already, with closing events: the ends of open messages and calls, and a terminal event. The replay
+// has other events there, although it is correct.
+
+// Ending returns the error that ends an alignment. Usually this is err. But if the log differs from the replay only by the
+// cluster's closing events, the error is an *[event.RunEnded]. run must be the state of the run when the log was read.
 func Ending(ctx context.Context, log Stored, run event.Run, err error) error {
 	var d *event.Diverged
 	// Only a lost or a cancelled run is checked for closing events of the cluster.

@@ -15,7 +15,8 @@ func (db *DB) Bytes() (sum int64) {
 	return sum + db.ValueLogBytes()
 }
 
-// ValueLogBytes returns the size of the value log on disk. The current file is larger than its content.
+// ValueLogBytes returns the size of the value log on disk, or 0 for a database in memory. It counts allocated blocks, because
+// Badger creates the current file with a length far beyond its content.
 func (db *DB) ValueLogBytes() (sum int64) {
 	if db.dir == "" {
 		return 0

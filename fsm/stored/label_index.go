@@ -16,10 +16,11 @@ import (
 // their agent. Its keys have only hashes of names and values. It names candidates, and the caller checks each of them. So an
 // outdated entry does no harm.
 //
-// Each node builds its own index, and exports do not contain it. Older versions write flushes without it. So a node begins to
-// add the older runs only when the cluster has [event.LevelRetries], because no such version can run after that.
+// Each node builds its own index, and exports do not contain it. A flush, which writes recent changes to Badger, also updates the
+// index. [Store.IndexLabels] adds the runs and threads that are older than the index. It begins only when the cluster has
+// [event.LevelRetries]. Until then, the node could go back to a version whose flushes do not update the index.
 
-// labelsMark is the key that says up to which head the index is complete.
+// labelsMark is the key of the progress of [Store.IndexLabels]: whether the index is complete, and the key at which to continue.
 var labelsMark = []byte{keyRunLabel}
 
 // labelIndex returns the prefix of the keys of one label. The hash includes the length of the name, so that "ab"="c" differs from
@@ -33,7 +34,7 @@ func labelIndex(kind byte, name, value string) []byte {
 const agentLabel = "\xffagent"
 
 // RunIndexes returns the prefixes under which a run with these labels and this agent is listed. Each key ends with the run's
-// stream id.
+// stream id (SID), which is its internal id.
 func RunIndexes(labels event.Labels, agent event.AgentName) (indexes [][]byte) {
 	for name, value := range labels.All() {
 		indexes = append(indexes, labelIndex(keyRunLabel, name, value))
@@ -82,7 +83,7 @@ func (r *Run) labelSource() labelSource {
 }
 
 // Relabel must be called before a run's metadata or agent changes. It records the labels that Badger has indexed, so that the flush
-// can remove their entries. A run that was created in this overlay has none yet.
+// can remove their entries. A run that was created in this overlay (the changes that are not flushed yet) has none.
 func (o *Overlay) Relabel(r *Run) {
 	if _, recorded := o.relabelled[r.SID]; !recorded && o.Changed[r.SID]&ChangeCreated == 0 {
 		o.relabelled[r.SID] = r.labelSource()
@@ -90,9 +91,9 @@ func (o *Overlay) Relabel(r *Run) {
 }
 
 // GrowByLabels adds the index entries of metadata to the overlay's size. Apply does not parse the metadata, so this estimates their
-// number from the ends of the fields' names.
+// number by counting `":`, which ends the name of each JSON field.
 func (o *Overlay) GrowByLabels(metadata []byte) {
-	const keyBytes = 1 + 16 + 16
+	const keyBytes = 1 + 16 + 16 // the kind, the label's hash, and the run or thread
 	labels := bytes.Count(metadata, []byte(`":`))
 	o.Keys, o.Bytes = o.Keys+labels, o.Bytes+labels*(keyBytes+keyOverhead)
 }
@@ -113,11 +114,11 @@ func (w *Writer) relabel(kind byte, subject [16]byte, value []byte, was, now lab
 
 // HasLabels reports whether the index is complete.
 func HasLabels(txn *badger.Txn) (bool, error) {
-	whole, _, err := readLabelsMark(txn)
-	return whole, err
+	complete, _, err := readLabelsMark(txn)
+	return complete, err
 }
 
-func readLabelsMark(txn *badger.Txn) (whole bool, from []byte, err error) {
+func readLabelsMark(txn *badger.Txn) (complete bool, from []byte, err error) {
 	value, found, err := badgerdb.LookUp(txn, labelsMark)
 	if err != nil || !found {
 		return false, []byte{keyThreadHead}, err
@@ -126,19 +127,20 @@ func readLabelsMark(txn *badger.Txn) (whole bool, from []byte, err error) {
 	return d.Flag(), slices.Clone(d.Bytes()), d.done("mark of the index of labels")
 }
 
-// IndexLabels continues to build the index: first for the threads, then for the runs. The parameter most limits about how many keys it
-// reads and writes. What changes in the meantime is added by its flush.
-func (s *Store) IndexLabels(most int) (whole bool, err error) {
+// IndexLabels continues to build the index: first for the threads, then for the runs. It reads and writes about maxKeys keys.
+// If a run or thread changes in the meantime, the flush of that change indexes it.
+func (s *Store) IndexLabels(maxKeys int) (complete bool, err error) {
 	err = s.Update(func(txn *badger.Txn) error {
 		var from []byte
-		if whole, from, err = readLabelsMark(txn); whole || err != nil {
+		if complete, from, err = readLabelsMark(txn); complete || err != nil {
 			return err
 		}
+		// pairs only collects the writes, so that they can be counted. They go into the transaction after the scan.
 		pairs := &LargeFlush{}
 		w, seen, kind := Writer{To: pairs}, 0, from[0]
-		more := func() bool { return seen+len(pairs.Pairs) < most }
+		more := func() bool { return seen+len(pairs.Pairs) < maxKeys }
 		err := badgerdb.ScanFrom(txn, []byte{kind}, from, func(key, value []byte) (bool, error) {
-			from, seen = append(slices.Clone(key), 0), seen+1
+			from, seen = append(slices.Clone(key), 0), seen+1 // with a zero byte appended, it is the next possible key
 			err := w.labelHead(txn, key, value)
 			return more(), err
 		})
@@ -147,10 +149,10 @@ func (s *Store) IndexLabels(most int) (whole bool, err error) {
 		}
 		// The scan has reached the last key of this kind. After the threads come the runs, and after the runs the index is complete.
 		if more() {
-			whole, from = kind == KeyHead, []byte{KeyHead}
+			complete, from = kind == KeyHead, []byte{KeyHead}
 		}
 		mark := Encoder{}
-		mark.Flag(whole)
+		mark.Flag(complete)
 		mark.Text(string(from))
 		w.Put(labelsMark, mark.B)
 		for _, p := range pairs.Pairs {
@@ -160,10 +162,10 @@ func (s *Store) IndexLabels(most int) (whole bool, err error) {
 		}
 		return w.Err
 	})
-	return whole && err == nil, err
+	return complete && err == nil, err
 }
 
-// labelHead enters the run or thread of a stored head.
+// labelHead adds the index entries for a head, which is the stored state of a run (under KeyHead) or of a thread.
 func (w *Writer) labelHead(txn *badger.Txn, key, value []byte) error {
 	if key[0] == KeyHead {
 		r, err := headRun(txn, LogOfKey(key), value)

@@ -2,17 +2,21 @@ package stored
 
 import "github.com/runlog/runlog/event"
 
-// This file stores whether a run was taken over after its host died, with the counts that detect a crash loop: see
-// [event.Suspicion]. It is a part of the dispatch, the scheduler's state in a run's head.
+// This file encodes whether a run was taken over after its host died. That is a part of the dispatch, the scheduler's state in a
+// run's head.
 //
-// A streak is a series of deaths of the run's hosts, each less than an hour after the last. Owed is how many steps must still finish
-// before progress counts. LateDeaths counts the deaths for which the number of other suspect runs on the host is not known.
+// A run may itself crash its hosts, one after another. So the cluster treats the run of a dead host as a suspect until it makes
+// progress. [event.Suspicion] has the evidence, and these of its counts are encoded here:
+//
+//   - Streak: a series of deaths of the run's hosts, each less than an hour after the last.
+//   - Owed: how many steps must finish before a further one clears the suspicion. It grows with a long streak.
+//   - LateDeaths: the deaths for which it is not known how many suspects the host had.
 
 // The byte of a dispatch that says whether the run was taken over.
 const (
 	neverTakenOver = 0
 	takenOver      = 1
-	// takenOverInStreak is followed by the parts of a suspicion that only clusters of event.LevelEndings have.
+	// takenOverInStreak is followed by the three counts. Only clusters of event.LevelEndings or above have them.
 	takenOverInStreak = 2
 )
 

@@ -20,6 +20,9 @@ import (
 // This file follows one request on a secure node. It extracts and verifies the credential, and ends the request when that
 // credential expires or is revoked. It also tells package flow the tenant, and counts the live responses of a ticket.
 //
+// A credential is an access key or a ticket. A ticket is short-lived, is signed with a key, and has a part of that key's
+// permissions. A root key comes from the node's files. All other keys are in the replicated state, and can be revoked there.
+//
 // A transition (--transition) is the time in which a cluster becomes secure. The node then still serves requests without
 // a credential, which are called open requests.
 
@@ -36,7 +39,7 @@ type session struct {
 	credential *credential
 	target     string      // an id, for the audit log
 	audited    bool        // the audit log records the request also if it succeeds
-	recount    *time.Timer // not nil if the request works only because of --transition
+	recount    *time.Timer // counts a long request again: see countOpen. nil if it is not counted
 
 	next, previous *session // in the checker's list of running requests
 }
@@ -73,6 +76,7 @@ func Of(ctx context.Context) *Caller {
 // Serve runs a request: first need, which is the route's access check, and then the handler h. It ends the request's
 // context when the credential ends, and writes the audit log.
 func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context) error) error {
+	// The request has come to a port that serves everybody: see [Unchecked].
 	if unchecked(c.Request.Context()) {
 		return h(c)
 	}
@@ -80,6 +84,7 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 	s.Context, s.cancel = context.WithCancelCause(raftlog.WithPermit(c.Request.Context(), s))
 	c.Request = c.Request.WithContext(s)
 	defer s.end()
+	// countOpen feeds the metric of the requests that the node will reject after the transition. One without TLS is among them.
 	if k.cfg.Transition && k.cfg.NeedsTLS && c.Request.TLS == nil {
 		s.countOpen()
 	}
@@ -186,24 +191,25 @@ func (k *Checker) identify(ctx context.Context, r *http.Request) (*Caller, *cred
 	if text == "" {
 		return nil, nil, errMissing
 	}
-	cred, allows, err := k.verify(ctx, text)
-	// allows.key is nil for a root key. Any other key can have been revoked through another node a moment ago. So wait
-	// until this node's keys are current, and check again.
-	if err == nil && allows.key != nil {
+	cred, granted, err := k.verify(ctx, text)
+	// granted.key is nil for a root key. Any other key can have been revoked through another node a moment ago. So wait
+	// until this node's keys are current, and check again. false means "no write": without a leader, the last known keys count.
+	if err == nil && granted.key != nil {
 		if err = k.awaitCurrentKeys(ctx, false); err == nil {
-			cred, allows, err = k.verify(ctx, text) // with current keys
+			cred, granted, err = k.verify(ctx, text) // with current keys
 		}
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	return &Caller{
-		Key: cred.key, Ticket: cred.ticket != nil, Subject: cred.subject, Expires: allows.expires,
-		root: allows.key == nil, created: allows.creator != nil, permissions: allows.all, checker: k,
+		Key: cred.key, Ticket: cred.ticket != nil, Subject: cred.subject, Expires: granted.expires,
+		root: granted.key == nil, created: granted.creator != nil, permissions: granted.all, checker: k,
 	}, cred, nil
 }
 
-// Check checks a request to a node whose files are closed. If verb is empty, any credential is enough.
+// Check checks a request's credential without a session. It is for a node that cannot serve its routes, because it has closed its
+// files. If verb is empty, any credential is enough.
 func (k *Checker) Check(r *http.Request, verb event.Verb) error {
 	if k == nil || unchecked(r.Context()) {
 		return nil
@@ -274,6 +280,7 @@ func (s *session) MayWrite(ctx context.Context) error {
 	if s.credential == nil || s.caller.root {
 		return nil
 	}
+	// true means "for a write", which never relies on the last known keys.
 	if err := s.checker.awaitCurrentKeys(ctx, true); err != nil {
 		return err
 	}
@@ -300,8 +307,8 @@ func (s *session) Tenant() string {
 	if s.caller == nil {
 		return ""
 	}
-	// Begin with the key's creator, and end with the ticket. Otherwise a key for one tenant could sign tickets that name
-	// other tenants, and get their shares of the node's limits, too.
+	// permissions has those of the ticket, of its key, and of the key that created that key. The search goes backward. Otherwise
+	// a key for one tenant could sign tickets that name other tenants, and get their shares of the node's limits, too.
 	for _, p := range slices.Backward(s.caller.permissions) {
 		if tenant := p.tenant(); tenant != "" {
 			return tenant

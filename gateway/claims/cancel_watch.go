@@ -19,15 +19,16 @@ type cancelledRun struct {
 	Epoch event.Epoch `json:"epoch"`
 }
 
-// awaitCancels is POST /v1/cancels, a long poll. It tells a host of a cancel at once, also if the host neither appends nor
-// renews. The field known lists the cancelled runs of which the host has learned already. They do not end the poll.
+// awaitCancels is POST /v1/cancels, a long poll. It tells a host at once when one of its runs is cancelled, also if the host
+// neither appends nor renews. The field holder is the host's name in its leases. The field known lists the cancelled runs of
+// which the host has learned already. They do not end the poll.
 func (api *API) awaitCancels(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return err
 	}
 	holder, known := event.HolderID(o.Required("holder")), knownRuns(o)
-	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
+	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond // default, minimum, maximum
 	o.OnlyKnown()
 	if o.Err != nil {
 		return o.Err

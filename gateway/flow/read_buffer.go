@@ -7,7 +7,7 @@ import "sync"
 const (
 	ChunkRecords = 4096
 	ChunkBytes   = 256 << 10
-	// SmallChunkBytes is how much a tail reads at once while the other tails use all of their memory.
+	// SmallChunkBytes is how much a tail reads at once if slow readers have used up the memory budget: see [Live.Piece].
 	SmallChunkBytes = 16 << 10
 )
 

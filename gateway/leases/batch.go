@@ -31,7 +31,7 @@ type renewedRun struct {
 	CancelRequested bool        `json:"cancelRequested,omitempty"`
 }
 
-// holderAPI renews and releases all leases of one holder.
+// holderAPI renews and releases all leases of one holder, which is the name under which a host has its leases.
 type holderAPI struct {
 	leases interface {
 		renewer
@@ -55,12 +55,12 @@ func (api *holderAPI) renewLeases(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	o.Required("holder")
-	term := int64(0)
+	o.Required("holder") // only checked: the epoch identifies each lease
+	leaseMs := int64(0)  // 0 keeps the time of each lease
 	if n := o.Number("leaseMs", api.minLease.Milliseconds(), request.MaxLeaseMs); n != nil {
-		term = *n
+		leaseMs = *n
 	}
-	renewals := renewalsOf(o, "runs", term)
+	renewals := renewalsOf(o, "runs", leaseMs)
 	if o.Err != nil {
 		return o.Err
 	}
@@ -135,7 +135,8 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 		return err
 	}
 	holder := event.HolderID(o.Required("holder"))
-	window := o.Number("takeoverMs", 0, request.MaxTakeoverMs)
+	// The takeover takeoverMs is how long the released runs may be without a host before the cluster ends them.
+	takeoverMs := o.Number("takeoverMs", 0, request.MaxTakeoverMs)
 	if o.Err != nil {
 		return o.Err
 	}
@@ -150,7 +151,7 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 	if runs, err = access.Of(ctx).Writable(ctx, runs); err != nil {
 		return err
 	}
-	released, err := api.release(ctx, runs, window)
+	released, err := api.release(ctx, runs, takeoverMs)
 	if err != nil {
 		return err
 	}
@@ -165,19 +166,19 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 		}
 		index = max(index, res.Index)
 	}
-	replica.SetToken(c, index)
+	replica.SetToken(c, index) // with the token, the client can read the last of these writes on any node
 	return response.Value(c, http.StatusOK, body)
 }
 
 // release releases leases at the epochs that were read. A result without a run means that the release was
 // rejected.
-func (api *holderAPI) release(ctx context.Context, runs []event.LeaseView, window *int64) ([]event.Result, error) {
+func (api *holderAPI) release(ctx context.Context, runs []event.LeaseView, takeoverMs *int64) ([]event.Result, error) {
 	results := make([]event.Result, len(runs))
 	var group errgroup.Group
 	group.SetLimit(releasesAtOnce)
 	for i, v := range runs {
 		group.Go(func() error {
-			res, err := api.log.Propose(ctx, event.ReleaseLease{Run: v.Run, Epoch: v.Epoch, TakeoverMs: window})
+			res, err := api.log.Propose(ctx, event.ReleaseLease{Run: v.Run, Epoch: v.Epoch, TakeoverMs: takeoverMs})
 			if err != nil {
 				return err
 			}

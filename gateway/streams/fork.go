@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// A fork is a new stream that begins with the messages of another stream or of a run. This file reads the headers of a
-// fork, and finds the position at which it leaves its source.
+// In the Durable Streams protocol, a fork is a new stream that begins with the messages of another stream or of a run. This file
+// reads the headers of a fork, and finds the position at which it leaves its source.
 //
 // That position is an offset plus a sub-offset. In a JSON stream, the sub-offset counts further messages. In any other
 // stream it counts bytes, so the fork can begin in the middle of a message.
@@ -75,7 +75,7 @@ func nameIn(path string) (event.StreamName, error) {
 	return "", response.Invalid("header", "Stream-Forked-From", "is not the path of a stream")
 }
 
-// command returns the fork without its position in the source.
+// command returns the fork as a command describes it. Its At is the requested offset, to which the sub-offset is not added yet.
 func (f *forkPoint) command() *event.Fork {
 	if f == nil {
 		return nil
@@ -90,9 +90,8 @@ func (f *forkPoint) command() *event.Fork {
 // beyondAll is an offset that no stream reaches. Apply rejects a fork at this offset.
 const beyondAll = event.MaxOffset
 
-// branch finds the position in the source where a fork begins. It returns the fork for the command and the
-// source's content type. If the fork begins inside a message of bytes, it also returns the part of that
-// message that belongs to the fork.
+// branch finds the position in the source where a fork begins. It returns the fork with that position, and the source's content
+// type. If the fork begins inside a message of bytes, prefix is the part of that message that belongs to the fork.
 //
 // It rejects nothing. If it cannot find the position, Apply rejects the fork, unless the fork already exists.
 func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fork, contentType string, prefix []byte, err error) {
@@ -105,8 +104,9 @@ func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fo
 		source, err := s.state.Stream(ctx, f.source)
 		switch {
 		case errors.Is(err, event.ErrStreamNotFound), errors.Is(err, event.ErrStreamGone):
-			// The source does not exist. "-" is a generation that no stream has. If somebody creates the source before the
-			// command is applied, Apply finds the mismatch, and plainStream.create computes the fork again.
+			// The source does not exist. A generation tells apart the streams that have had the same name, and none has "-". If
+			// somebody creates the source before the command is applied, Apply finds the mismatch, and plainStream.create
+			// computes the fork again.
 			fork.Generation = "-"
 			return fork, "", nil, nil
 		case err != nil:
@@ -125,13 +125,13 @@ func (s *plainStreams) branch(ctx context.Context, f *forkPoint) (fork *event.Fo
 	return fork, contentType, prefix, err
 }
 
-// divide finds the message that contains the byte at f.Sub after f.Requested. It sets f.At to that message and
+// divide finds the message that contains the byte at fork.Sub after fork.Requested. It sets fork.At to that message and
 // returns the part of the message before the byte.
-func (s *plainStreams) divide(ctx context.Context, f *event.Fork) ([]byte, error) {
-	at, left := *f.Requested, f.Sub
-	f.At = &at // the changes of at below also change the command
+func (s *plainStreams) divide(ctx context.Context, fork *event.Fork) ([]byte, error) {
+	at, left := *fork.Requested, fork.Sub
+	fork.At = &at // the changes of at below also change the command
 	for left > 0 {
-		page, err := s.state.Messages(ctx, f.Source, at, flow.ChunkRecords, flow.ChunkBytes)
+		page, err := s.state.Messages(ctx, fork.Source, at, flow.ChunkRecords, flow.ChunkBytes)
 		switch {
 		// The position is after the end of the source.
 		case errors.Is(err, event.ErrOffsetOutOfRange), err == nil && len(page.Messages) == 0:
@@ -142,7 +142,7 @@ func (s *plainStreams) divide(ctx context.Context, f *event.Fork) ([]byte, error
 		case err != nil:
 			return nil, err
 		// The source was deleted and created again meanwhile. Apply notices that, too.
-		case page.Generation != f.Generation:
+		case page.Generation != fork.Generation:
 			return nil, nil
 		}
 		for i := range page.Messages {

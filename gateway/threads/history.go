@@ -10,14 +10,20 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// threadRead is a thread at one moment: its view, and the messages from the events before the view's cursor.
+// This file reads a thread's runs together with its messages, so that both show the same moment.
+//
+// A thread can branch, for example when the user edits a message. A request can select one branch by its last run, the head. The
+// branch is then the chain of parents that leads to the head.
+
+// threadRead is a thread at one moment. Its view lists runs and interrupts, and has a cursor, which is a position in the thread's
+// events. Its transcript has the messages from the events before that cursor.
 type threadRead struct {
 	event.ThreadView
 	transcript projection.Fold // shared: it must not be changed
 	release    func()          // must be called when the transcript was read
 	missing    event.RunID     // the run at which the requested chain of parents stopped early
 
-	// upTo has, for each run in the view's NamedAt, the transcript of the thread up to that run: see nameInterrupts.
+	// upTo has the transcript of the thread up to a run, for each run that is a value in the view's NamedAt: see nameInterrupts.
 	upTo map[event.RunID]projection.Fold
 }
 
@@ -101,8 +107,8 @@ func mayBeDeleted(err error) bool {
 		errors.Is(err, event.ErrOffsetOutOfRange)
 }
 
-// foldChain folds the chain that ends at head. It reports whether head was still at the position that the view
-// has; the ancestors have ended and cannot change. An older page of the chain does not include the head.
+// foldChain folds the chain that ends at head. It reports whether head still had the tail that the view shows. The ancestors have
+// ended and cannot change. If the view is an older page of the runs, it lacks the head, and there is nothing to compare.
 func (r history) foldChain(ctx context.Context, t *threadRead, head event.RunID) (same bool, err error) {
 	fold, err := r.threads.FoldThread(ctx, t.ThreadID, head, projection.KindTranscript)
 	if err != nil {
@@ -117,9 +123,9 @@ func (r history) foldChain(ctx context.Context, t *threadRead, head event.RunID)
 	return true, nil
 }
 
-// ended returns the events that tell a client the state of a thread without an open run. The end comes from
-// the last run in the folds, so that everything is from the same moment. If a new run has begun since, the
-// client gets it with its next connect.
+// ended returns the events for an AG-UI client that connects to a thread without an open run: the messages, the state, and the
+// end of the last run. The end comes from the last run in the folds, so that everything is from the same moment. If a new run has
+// begun since, the client gets it with its next connect.
 func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput) ([][]byte, error) {
 	for range maxThreadReads {
 		view, err := r.threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
@@ -139,6 +145,7 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 		if len(view.Runs) == 0 || view.Runs[0].RunID != last.RunID && !view.Runs[0].Skipped || !last.Ended {
 			continue
 		}
+		// Read the run's last record, which is its terminal event.
 		page, err := r.runs.Records(ctx, last.RunID, last.Tail-1, 1, 1)
 		if mayBeDeleted(err) {
 			continue
@@ -147,10 +154,11 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 			return nil, err
 		}
 		// Folds[0] is the transcript, and Folds[1] the state. The client gets a snapshot of both, and then the end of the last
-		// run with the interrupts that are still pending. client converts these events to what an AG-UI client accepts.
+		// run with the interrupts that are still pending. in.known has the ids of the messages that the client has already.
 		projection.BeginRun(fold.Folds[0], last.RunID) // nobody can continue what the run left open
 		connect := projection.Connect(last.RunID, id, fold.Folds[0], fold.Folds[1], in.known)
 		projection.NameInterrupts(fold.Folds[0], view.Interrupts)
+		// client.Named gives an event the ids that the snapshot uses. client.Tell converts it to what an AG-UI client accepts.
 		client := projection.Join(last.RunID, id, fold.Folds[0])
 		terminal := client.Named(page.Records[0].Raw)
 		var events [][]byte

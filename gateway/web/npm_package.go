@@ -40,6 +40,7 @@ func packNPM(version string) ([]byte, error) {
 		if err != nil {
 			return err
 		}
+		// The embedded package.json has a fixed version. Replace it with that of this node.
 		if path == "package.json" {
 			old := gjson.GetBytes(content, "version")
 			content = slices.Replace(content, old.Index, old.Index+len(old.Raw), []byte(strconv.Quote(version))...)

@@ -9,9 +9,12 @@ import (
 )
 
 // This file shortens events and prompts that are too large for the log, or that a proxy rejects.
+//
+// An event that was translated from an update of the agent can contain that original update in its field rawEvent. If nothing of
+// an event can be kept, a placeholder replaces it: an event of the type RAW that says what is missing.
 
 const (
-	// MaxEvent is the largest size of an event. The log adds a few bytes.
+	// MaxEvent is the largest event that the host writes. It stays below the log's limit, because the log adds a few bytes.
 	MaxEvent = event.MaxEventBytes - 64<<10
 	// SmallEvent is the same limit for nodes of earlier versions.
 	SmallEvent = event.MaxBatchBytes - 4096
@@ -21,8 +24,8 @@ const (
 	maxPrompt = MaxEvent/2 - 64<<10
 )
 
-// Fit returns an event of at most limit bytes. An event that is too large first loses the update that it
-// contains, then the part of each text after 256 KiB. Its metadata.cut then has the original size.
+// Fit returns an event of at most limit bytes. An event that is too large first loses its field rawEvent, and then the ends of
+// its long texts. Its metadata.cut then has the original size.
 func Fit(e event.Event, limit int) event.Event {
 	if len(e.Raw) <= limit {
 		return e
@@ -40,12 +43,13 @@ func Fit(e event.Event, limit int) event.Event {
 	if raw := encode(fields); len(raw) <= limit {
 		return event.Event{Raw: raw}
 	}
-	for kept := keptText; kept > event.MaxIDBytes*4; kept /= 2 { // ids are never shortened
+	// Keep less and less of each text, until the event fits. Stop well above the longest id, so that ids are never shortened.
+	for kept := keptText; kept > event.MaxIDBytes*4; kept /= 2 {
 		if raw := shorten(encode(fields), kept); len(raw) <= limit {
 			return event.Event{Raw: raw}
 		}
 	}
-	// Nothing has helped. Only a placeholder with the original size is left.
+	// Nothing has helped. The placeholder, which the function rawEvent builds, has only the original size.
 	return event.Event{Raw: rawEvent(object("cut", len(e.Raw)))}
 }
 
@@ -59,13 +63,14 @@ func Reduce(e event.Event) (_ event.Event, ok bool) {
 	const reason = "a proxy has rejected it"
 	fields := fieldsOf(e.Raw)
 	kind := text(fields["type"])
-	// These events cannot be reduced: the placeholder and the error that Reduce itself makes, and the mark acp.handed, which a
-	// later host must find.
+	// Three events cannot be reduced: the placeholder and the error that Reduce itself makes, and the mark acp.handed. That mark
+	// tells a later host that the agent may have got the run's input.
 	if text(fields["source"]) == "runlog" || text(fields["code"]) == event.CodeTooLarge || text(fields["name"]) == handedName {
 		return e, false
 	}
 	cut := Fit(e, min(len(e.Raw)/2, SmallEvent))
-	// A shortened event has metadata.cut. Without metadata, Fit has returned its placeholder, and the forms below keep more.
+	// Fit has returned either a shortened event, which has metadata, or a placeholder, which has none. The placeholder is not
+	// used, because the forms below keep more of the event.
 	if fieldsOf(cut.Raw)["metadata"] != nil {
 		return cut, true
 	}

@@ -7,9 +7,10 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-// Reader turns the AG-UI events of a session back into ACP messages for one client. Most events become the agent's original update.
-// The end of a run becomes the response to the prompt, or a permission request. The reader only remembers which prompt the
-// current run executes, and which message is the user's.
+// Reader turns the AG-UI events of a session back into messages of the Agent Client Protocol (ACP), for one client such as an
+// editor. Most events become the update (session/update) that the agent has originally sent. The end of a run becomes the
+// response to the prompt, or a permission request. The reader only remembers which prompt the current run executes, and which
+// message is the user's.
 type Reader struct {
 	session    string
 	connection string
@@ -45,7 +46,7 @@ type loggedEvent struct {
 	Metadata     struct {
 		Interrupted bool   `json:"interrupted"`
 		Failed      bool   `json:"failed"`
-		Cut         *int64 `json:"cut"`
+		Cut         *int64 `json:"cut"` // the original size of an event that [Fit] has shortened
 	} `json:"metadata"`
 	Outcome struct {
 		Type       string            `json:"type"`
@@ -95,6 +96,7 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 	var out []json.RawMessage
 	switch e.Type {
 	case "RUN_STARTED":
+		// Answers reports a run that only brings a decision on an interrupt. Such a run has no new message of the user.
 		var blocks []json.RawMessage
 		if in := r.started(e.Input); !in.Answers() {
 			_ = json.Unmarshal(in.Prompt(), &blocks) // a prompt that is not a list has no blocks
@@ -111,7 +113,7 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 	return out
 }
 
-// Question returns the permission request of an interrupt, or nil if the interrupt is not from the agent.
+// Question converts an interrupt back to the agent's permission request. It returns nil if the interrupt is not from the agent.
 func (r *Reader) Question(interrupt json.RawMessage) json.RawMessage {
 	var q loggedInterrupt
 	_ = json.Unmarshal(interrupt, &q) // on an error, there is no request

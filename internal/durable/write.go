@@ -8,9 +8,10 @@ import (
 	"path/filepath"
 )
 
-// WriteFile replaces the file at path with a file that contains b. When it has returned nil, b survives a
-// crash. After an earlier crash the file has either its old content or b. It first writes path.tmp. A crash may
-// leave this file, but an error does not, because the disk may be full.
+// WriteFile replaces the file at path with a file that contains b. When it has returned nil, b survives a crash. If the machine
+// crashes during the call, the file has either its old content or b.
+//
+// It first writes path.tmp, which a crash can leave behind. After an error it removes that file, because the disk may be full.
 func WriteFile(path string, b []byte) error { return writeFile(path, b, 0o640) }
 
 // WriteSecret is like WriteFile, but only the owner can read the file.

@@ -29,7 +29,8 @@ var (
 	zones     sync.Map // of *time.Location, by name
 )
 
-// newestFirst returns the binary's database, after that of the system if this is newer. A system can lack old names.
+// newestFirst returns the databases in which to look for a zone. The system's database is used only if it is newer than the
+// binary's. The binary's then follows it, because a system can lack old names.
 func newestFirst(system fs.FS) []fs.FS {
 	embedded, err := zip.NewReader(strings.NewReader(embeddedZones), int64(len(embeddedZones)))
 	if err != nil {

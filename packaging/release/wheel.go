@@ -22,6 +22,7 @@ var wheelTags = map[platform][]string{
 
 // wheel writes the Python package runlog-cli for one platform. pip puts the binary beside the other commands of an environment.
 func (r *release) wheel(p platform, binary, license, notices []byte) error {
+	// The package's only module tells Python programs where the binary is. launcher has the embedded files.
 	module, err := launcher.ReadFile("launcher/runlog_cli.py")
 	if err != nil {
 		return err
@@ -31,14 +32,14 @@ func (r *release) wheel(p platform, binary, license, notices []byte) error {
 	info := name + ".dist-info/"
 	metadata := fmt.Appendf(nil, "Metadata-Version: 2.4\nName: runlog-cli\nVersion: %s\nSummary: %s\nLicense-Expression: Apache-2.0\n"+
 		"License-File: LICENSE\nLicense-File: NOTICES.txt\nRequires-Python: >=3.10\n", version, binarySummary)
-	format := []byte("Wheel-Version: 1.0\nGenerator: runlog\nRoot-Is-Purelib: false\n")
+	wheelFile := []byte("Wheel-Version: 1.0\nGenerator: runlog\nRoot-Is-Purelib: false\n")
 	for _, tag := range wheelTags[p] {
-		format = fmt.Appendf(format, "Tag: py3-none-%s\n", tag)
+		wheelFile = fmt.Appendf(wheelFile, "Tag: py3-none-%s\n", tag)
 	}
 	files := []file{
 		{"runlog_cli/__init__.py", 0o644, module}, {"runlog_cli/py.typed", 0o644, nil}, {name + ".data/scripts/runlog", 0o755, binary},
 		{info + "licenses/LICENSE", 0o644, license}, {info + "licenses/NOTICES.txt", 0o644, notices},
-		{info + "METADATA", 0o644, metadata}, {info + "WHEEL", 0o644, format},
+		{info + "METADATA", 0o644, metadata}, {info + "WHEEL", 0o644, wheelFile},
 	}
 	var record []byte
 	for _, f := range files {

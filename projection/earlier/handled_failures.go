@@ -3,7 +3,8 @@ package earlier
 import "slices"
 
 // A retry runs failed steps again. But it must not repeat a step without which the program has gone on, because the program could then
-// take another path than its stored steps. This file classifies the steps that one function has called.
+// take another path than its stored steps. This file classifies the steps that one function has called. The evidence is in
+// [scopeProgress], which says what the function has done after each step.
 //
 // The function has gone on without a step in three cases:
 //
@@ -30,18 +31,23 @@ const (
 func (p *scopeProgress) classify(step *stepCall) stepClass {
 	switch {
 	case step.hasFinalFailure():
+		// The step has failed although its function had returned, so it must never run again.
 		return stepDone
 	case slices.Contains(p.causes, step):
+		// Its failure has ended the function that called it.
 		return runAgain
 	case step.inherited, step.hasSucceeded():
+		// An inherited step is a tool that has failed in an earlier attempt of that function.
 		return stepDone
 	case step.isGivenUp():
+		// The program has stored that the step lost a race, and cannot wait for its outcome any more.
 		return lostRace
 	case step.failed() && p.lastFinishedCall.after(step.ended):
 		return p.classifyHandled(step)
 	case step.isCancelled():
 		return p.classifyCancelled(step)
 	case p.seemsTimedOut(step), step.lostTo.hasSucceeded():
+		// lostTo is the winner of the step's race, or nil. Here the program can still wait for the loser.
 		return probablyHandled
 	}
 	return runAgain
@@ -56,7 +62,8 @@ func (p *scopeProgress) classifyHandled(step *stepCall) stepClass {
 		return failureHandled
 	}
 	ranAloneBeforeNextCall := p.followedByCall[step] && !p.ranInParallel[step]
-	// The failure of a tool is handled, because a model has got it as a result.
+	// The failure of a tool is handled, because a model has got it as a result. A package step is bookkeeping of runlog's client
+	// library, and has no effect.
 	if ranAloneBeforeNextCall || isToolStep(step.name) || isPackageStep(step.name) {
 		return failureHandled
 	}
@@ -64,6 +71,7 @@ func (p *scopeProgress) classifyHandled(step *stepCall) stepClass {
 }
 
 // classifyCancelled classifies a cancelled step. It can have lost a race to the step whose outcome came before the cancel.
+// hasCancel says that the cancel has a record of its own, so that its moment is known.
 func (p *scopeProgress) classifyCancelled(step *stepCall) stepClass {
 	winner := step.cancelledAfter
 	hasRaced := winner.hasSucceeded() && !step.called.after(winner.ended)
@@ -81,13 +89,16 @@ func (p *scopeProgress) classifyCancelled(step *stepCall) stepClass {
 
 // seemsTimedOut reports whether a sleep has ended while the step was open, and the function has then called another step.
 func (p *scopeProgress) seemsTimedOut(step *stepCall) bool {
+	// A sleep does not time out. Neither does a step that has not begun, or that a retry has made optional.
 	if !step.isRequired || step.isWait {
 		return false
 	}
+	// The rules for retries have grown. ByCause and ByCancel say which of them applied when this retry was created.
 	return p.note.ByCause && p.outlastsOwnTimeout(step) || p.note.ByCancel && p.outlastsAnyTimeout(step)
 }
 
-// outlastsOwnTimeout checks the first sleep to end among those that began together with the step.
+// outlastsOwnTimeout checks the first sleep to end among those that began together with the step. Steps began together if the
+// function had got the same number of outcomes (called.results) when it called them.
 func (p *scopeProgress) outlastsOwnTimeout(step *stepCall) bool {
 	timeout, ok := p.firstTimeouts[step.called.results]
 	return ok && p.lastCall.after(timeout) && step.isOpenAt(timeout)
@@ -95,6 +106,8 @@ func (p *scopeProgress) outlastsOwnTimeout(step *stepCall) bool {
 
 // outlastsAnyTimeout also checks the sleeps that began before or after the step, such as one timeout around several steps.
 func (p *scopeProgress) outlastsAnyTimeout(step *stepCall) bool {
+	// The list has the positions, among all records, of the sleeps' ends that a call has directly followed. Find the first one
+	// after the step's call.
 	next, _ := slices.BinarySearch(p.timeoutsBeforeCalls, step.called.position)
 	return next < len(p.timeoutsBeforeCalls) && step.isOpenAt(moment{position: p.timeoutsBeforeCalls[next]})
 }

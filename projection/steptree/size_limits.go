@@ -42,13 +42,14 @@ func shortened(text string, limit int) string {
 	return cut(text, limit)
 }
 
-// size estimates the bytes of a step's texts.
+// size estimates the bytes of a step's texts. Two parts have a fixed estimate: the token counts of each model, and the fields
+// of an attempt besides its error.
 func (s *step) size() int {
 	n := len(s.Name) + len(s.Label) + len(s.Parent) + len(s.ToolCallID) + len(s.Error) + len(s.Stack) + len(s.tokens)*maxUsageBytes
 	if s.Result != nil {
 		n += len(*s.Result)
 	}
-	n += len(s.Told)
+	n += len(s.Told) // only the key of a model call's instructions
 	if s.Answer != nil {
 		n += len(s.Answer.Text)
 		for _, c := range s.Answer.Calls {

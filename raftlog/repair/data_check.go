@@ -9,8 +9,11 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
+// A repair replaces the state of a damaged node with a new one, and keeps the node's other data if it can.
+
 // checkIntactData checks the data that the repair would keep: term and vote, and the log unless that is the damaged part. It
-// records in r.intactData what a new state must include. If the log turns out to be damaged, it marks the log as damaged, too.
+// records in r.intactData which log entries the new state must include. If the log turns out to be damaged, it marks the log as
+// damaged, too.
 func (r *repair) checkIntactData() error {
 	dir := filepath.Join(r.cfg.Dir, "raft")
 	votes, err := logstore.OpenVotes(dir)
@@ -28,11 +31,12 @@ func (r *repair) checkIntactData() error {
 	if r.damage.Part == damage.Log {
 		return nil
 	}
-	// Some damage kills the process while it opens the log. Opening counts such attempts, and fails after too many.
-	opened, err := damage.Opening(r.cfg.Dir, damage.Log)
+	// Some damage kills the process while it opens the log. Opening counts each attempt, and fails after too many. A process that
+	// survives resets the count.
+	resetAttempts, err := damage.Opening(r.cfg.Dir, damage.Log)
 	if err == nil {
 		err = r.intactData.readLog(dir, r.cfg.LogStore)
-		opened()
+		resetAttempts()
 	}
 	if errors.Is(err, damage.ErrLog) {
 		r.log.Warn("the log is damaged, too", "error", err)

@@ -9,7 +9,8 @@ import (
 )
 
 // Progress is what a follower knows about its leader's log. Raft cannot say how far a follower is behind: its commit
-// index is never beyond its own log, and heartbeats carry none. The methods can be called from any goroutine.
+// index is never beyond its own log, and heartbeats carry none. So Progress watches the messages about the log, which are the
+// AppendEntries requests other than heartbeats. The methods can be called from any goroutine.
 type Progress struct {
 	mu        sync.Mutex
 	committed uint64

@@ -9,8 +9,8 @@ import (
 // transport is Raft's transport with messages of a limited size ([limitSize]), and with pipelines that end when they are
 // stuck.
 //
-// Raft stops reading the responses of a pipeline at the first one that is negative or has a newer term, but it may
-// still send. With two messages on their way, the second such send would wait for ever. The follower would get
+// A pipeline can get stuck, because Raft stops reading its responses at the first one that is negative or has a newer term, but
+// may still send. The unread responses fill the pipeline, and a later send would wait for ever. The follower would get
 // heartbeats but no entries, and the node could not shut down.
 type transport struct{ *raft.NetworkTransport }
 
@@ -55,7 +55,7 @@ func (p *pipeline) repeats(args *raft.AppendEntriesRequest) bool {
 }
 
 // A follower lags if more than maxUnsent committed entries remain after a message. It also lags if any remain, and the
-// message before was idleAfter ago.
+// message before was at least idleAfter ago: messages are then too rare to deliver the rest soon.
 const (
 	maxUnsent = 256
 	idleAfter = 50 * time.Millisecond
@@ -76,7 +76,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if p.repeats(args) && now.Sub(p.sentAt) < repeatEvery {
 		return nil, nil
 	}
-	sent := limitSize(args) // this can shorten args
+	sent := limitSize(args) // this also shortens args, so that Raft sends the omitted entries later
 	if p.lags(args, now) {
 		// Any error makes Raft leave the pipeline. This one is logged as harmless.
 		return nil, raft.ErrPipelineReplicationNotSupported

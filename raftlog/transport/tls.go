@@ -23,7 +23,8 @@ type Security struct {
 	Transition bool
 }
 
-// Certificates configures mutual TLS between the nodes. Each connection uses the certificates of its time.
+// Certificates configures mutual TLS between the nodes. The certificates can change while a node runs, so each new connection
+// asks for a configuration.
 type Certificates interface {
 	// NodeServer returns the configuration for a connection that another node opened, and NodeClient for one that this
 	// node opens. Both must reject every certificate that does not name a node of the cluster.
@@ -54,7 +55,7 @@ type tlsLayer struct {
 // tlsConn is a connection to a node that has shown its certificate.
 type tlsConn struct {
 	*tls.Conn
-	by *tlsLayer
+	by *tlsLayer // the layer that tracks this connection
 }
 
 // newTLSLayer returns nil if connections are plain.
@@ -67,6 +68,7 @@ func newTLSLayer(s Security) *tlsLayer {
 
 // NodeOf returns the id of the node that the certificate of a connection names. It is empty if the connection is plain.
 func NodeOf(c net.Conn) string {
+	// A connection that this node has opened comes in a wrapper.
 	if d, ok := c.(dialed); ok {
 		c = d.Conn
 	}

@@ -10,13 +10,14 @@ import (
 	"github.com/runlog/runlog/internal/traceparent"
 )
 
-// sampler decides by OTEL_TRACES_SAMPLER which runs are exported. By default a run follows its parent, and a run without one
-// is exported. The SDK does not hand out the sampler of the environment, so this type asks a tracer whose spans go nowhere.
+// sampler decides by OTEL_TRACES_SAMPLER which runs are exported as traces. By default, a run with a parent span is exported if
+// that span is sampled, and a run without one always is. The SDK does not hand out the sampler that the environment configures.
+// So this type starts a span with a tracer that exports nothing, and checks whether the span is sampled.
 type sampler struct{ tracer api.Tracer }
 
 func newSampler() sampler { return sampler{trace.NewTracerProvider().Tracer(scopeName)} }
 
-// samples reports whether the spans below p are exported. A parent without a span stands for the beginning of its trace.
+// samples reports whether the spans below p are exported. If p has a trace id but no span id, it decides for the trace's root.
 func (s sampler) samples(ctx context.Context, p traceparent.Parent) bool {
 	parent := api.NewSpanContext(api.SpanContextConfig{TraceID: p.Trace, SpanID: api.SpanID(p.Span), TraceFlags: api.TraceFlags(0).WithSampled(p.Sampled)})
 	_, span := s.tracer.Start(api.ContextWithRemoteSpanContext(ctx, parent), "")

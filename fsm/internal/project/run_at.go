@@ -25,8 +25,8 @@ func newFold(r *stored.Run, kind projection.Kind) projection.Fold {
 	return projection.New(kind)
 }
 
-// RunAt returns the run as it was when its tail was at. The metadata and the takeover window are the current ones,
-// because they are not events.
+// RunAt returns the run as it was when it had only the events before the offset at. The metadata and the takeover window are the
+// current ones, because they are not events.
 func (rd *ProjectionReader) RunAt(ctx context.Context, id event.RunID, at event.Offset) (event.Run, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
@@ -44,7 +44,8 @@ func (rd *ProjectionReader) RunAt(ctx context.Context, id event.RunID, at event.
 	return *v, rd.state.StopIfDamaged(read.AddTerminal(ctx, s, v))
 }
 
-// runFold computes the state of a run's grammar at an offset: its status and what was open.
+// runFold computes a run's status at an offset, and which messages and calls were open. It uses the grammar, which is the set of
+// rules for the order of events, and tracks both in an [event.Progress].
 type runFold struct {
 	run   *stored.Run // the current run
 	state runFoldState
@@ -81,16 +82,16 @@ func (f *runFold) Apply(rec event.Record) {
 
 // view returns a copy of the current run, with the fields that depend on events set back to the fold's offset.
 func (f *runFold) view() *event.Run {
-	now := *f.run
+	past := *f.run
 	st := &f.state
 	p := st.Progress
-	now.Tail, now.Open, now.Epoch = st.Tail, p.Spans, st.Epoch
-	now.UpdatedAt = max(st.Updated, now.StartedAt)
-	now.Status = event.StatusRunning
+	past.Tail, past.Open, past.Epoch = st.Tail, p.Spans, st.Epoch
+	past.UpdatedAt = max(st.Updated, past.StartedAt)
+	past.Status = event.StatusRunning
 	if p.Ended() {
-		now.Status, now.EndedAt = f.run.Status, st.Ended
+		past.Status, past.EndedAt = f.run.Status, st.Ended
 	}
-	v := now.View()
+	v := past.View()
 	v.Wait = nil // it is known only for the present
 	return v
 }

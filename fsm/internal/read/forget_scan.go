@@ -16,14 +16,15 @@ const forgetRestMs = 1000
 // id, and its position in its thread. After the configured time, the leader proposes a verdict (a command that Apply checks
 // again) to forget it.
 //
-// A pass of the search goes through all run ids and all threads, in steps. The search then rests until the first remaining
-// tombstone is due. So it needs no index, and also finds what earlier versions have left.
+// A pass of the search goes through all run ids (the stored "names") and all threads, in steps. Each call of overdueIDs is one
+// step. After a pass, the search rests until the first remaining tombstone is due. So it needs no index, and also finds what
+// earlier versions have left.
 type forgetSearch struct {
 	state *state.State
 
 	mu      sync.Mutex
 	store   *stored.Store
-	afterMs int64 // the setting for which wake was computed
+	afterMs int64 // the configured time (ForgetAfterMs) for which wake was computed
 	// names and threads are the keys at which the pass continues. They are nil when their part is complete.
 	names, threads []byte
 	wake           event.Time // when the next pass must begin
@@ -33,23 +34,23 @@ type forgetSearch struct {
 func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	mt, flushed, view := s.open()
+	meta, flushed, view := s.open()
 	if view == nil {
 		return nil, nil
 	}
 	defer view.Close()
-	step := forgetStep{state: s.state, meta: &mt, tombstones: stored.NewTombstones(view.Txn), limit: limit, wake: s.wake}
+	step := forgetStep{state: s.state, meta: &meta, tombstones: stored.NewTombstones(view.Txn), limit: limit, wake: s.wake}
 	defer step.tombstones.Close()
 	var errs [3]error
 	begins := s.names == nil && s.threads == nil
 	if begins {
 		// The pass reads only Badger, so it can miss newer tombstones: those from now on or, if some entries are not flushed,
 		// those since the last flush. The next pass must begin when the first of them can be due.
-		unseen := mt.Now
+		unseenSince := meta.Now
 		if !flushed {
-			unseen, errs[0] = step.tombstones.Time()
+			unseenSince, errs[0] = step.tombstones.Time()
 		}
-		step.wake = mt.ForgetsAt(unseen)
+		step.wake = meta.ForgetsAt(unseenSince)
 	}
 	if begins || s.names != nil {
 		s.names, errs[1] = step.names(s.names)
@@ -57,31 +58,31 @@ func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []
 	if begins || s.threads != nil {
 		s.threads, errs[2] = step.threads(s.threads)
 	}
-	s.wake = max(step.wake, mt.Now+forgetRestMs)
+	s.wake = max(step.wake, meta.Now+forgetRestMs)
 	if err := errors.Join(errs[:]...); err != nil && !errors.Is(err, state.ErrClosed) {
 		unreadable = append(unreadable, s.state.StopIfDamaged(err))
 	}
 	return step.due, unreadable
 }
 
-// open returns the state to search, with the present time in mt.Now. flushed says that Badger has all applied entries. The view
+// open returns the state to search, with the present time in meta.Now. flushed says that Badger has all applied entries. The view
 // is nil if there is nothing to do.
-func (s *forgetSearch) open() (mt stored.Meta, flushed bool, view *stored.View) {
+func (s *forgetSearch) open() (meta stored.Meta, flushed bool, view *stored.View) {
 	s.state.Mu.RLock()
 	defer s.state.Mu.RUnlock()
 	// The machine is closed, or the cluster forgets nothing.
-	if mt = s.state.Active.Meta; s.state.Store == nil || mt.ForgetsAt(0) == stored.Never {
-		return mt, false, nil
+	if meta = s.state.Active.Meta; s.state.Store == nil || meta.ForgetsAt(0) == stored.Never {
+		return meta, false, nil
 	}
 	// After a restore or a change of the setting, a new pass begins at once.
-	if after := *mt.Retention.ForgetAfterMs; s.store != s.state.Store || s.afterMs != after {
+	if after := *meta.Retention.ForgetAfterMs; s.store != s.state.Store || s.afterMs != after {
 		s.store, s.afterMs, s.names, s.threads, s.wake = s.state.Store, after, nil, nil, 0
 	}
 	// No pass is in progress, and the next one is not due.
-	if mt.Now = s.state.ClocksNow().Now; s.names == nil && s.threads == nil && mt.Now < s.wake {
-		return mt, false, nil
+	if meta.Now = s.state.ClocksNow().Now; s.names == nil && s.threads == nil && meta.Now < s.wake {
+		return meta, false, nil
 	}
-	return mt, s.state.Flushed >= mt.Index, s.state.View()
+	return meta, s.state.Flushed >= meta.Index, s.state.View()
 }
 
 // forgetStep is one step of a pass.
@@ -99,11 +100,12 @@ type forgetStep struct {
 // waited for this one.
 func (p *forgetStep) propose(c event.Command) { p.due, p.wake = append(p.due, c), p.meta.Now }
 
-// names checks the ids of runs from a key on. It returns the key at which the next step continues.
+// names checks the ids of runs from a key on. It returns the key at which the next step continues. The step ends after maxChecked
+// ids, or after p.limit tombstones that are due.
 func (p *forgetStep) names(from []byte) (next []byte, err error) {
-	seen, checked := 0, 0
+	seen, dueSeen := 0, 0
 	return p.tombstones.EachName(from, func(id event.RunID, n stored.NameEntry) (bool, error) {
-		if seen++; seen > maxChecked || checked == p.limit {
+		if seen++; seen > maxChecked || dueSeen == p.limit {
 			return false, nil
 		}
 		if !n.Deleted {
@@ -114,7 +116,7 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 			return true, nil
 		}
 		// The tombstone is due, but something may still need the id. Then a pass checks it again after searchAgain at the latest.
-		checked++
+		dueSeen++
 		free, err := p.isFree(id)
 		if p.wake = min(p.wake, p.meta.Now+event.Time(searchAgain.Milliseconds())); free {
 			p.propose(event.ForgetRun{Run: id})
@@ -143,11 +145,13 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 }
 
 // threads checks the positions of deleted runs in threads, from a key on. It returns the key at which the next step continues.
+// "Place" in the names below means such a position.
 func (p *forgetStep) threads(from []byte) (next []byte, err error) {
+	// Apply checks MaxForgottenPlaces positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePlaces].
 	const perVerdict = event.MaxForgottenPlaces - 1
-	seen, left := 0, p.limit
+	seen, verdictsLeft := 0, p.limit
 	return p.tombstones.EachThread(from, func(thread stored.Fingerprint, head *stored.ThreadHead) (bool, error) {
-		if seen++; seen > maxChecked || left == 0 {
+		if seen++; seen > maxChecked || verdictsLeft == 0 {
 			return false, nil
 		}
 		if head.Deleted() == 0 {
@@ -155,13 +159,14 @@ func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 		}
 		// due is the number of positions at the thread's beginning that can be forgotten now, and at is when that number can
 		// grow. One verdict covers perVerdict positions, so a thread can need several.
-		due, at, err := p.meta.DuePlaces(head, left*perVerdict, func(n event.Ordinal) (stored.Placed, error) {
+		due, at, err := p.meta.DuePlaces(head, verdictsLeft*perVerdict, func(n event.Ordinal) (stored.Placed, error) {
 			return p.tombstones.Place(stored.Place{Thread: thread, Ordinal: n})
 		})
-		for p.wake = min(p.wake, at); due > 0 && err == nil; due, left = due-perVerdict, left-1 {
+		for p.wake = min(p.wake, at); due > 0 && err == nil; due, verdictsLeft = due-perVerdict, verdictsLeft-1 {
 			p.propose(event.ForgetPlaces{Thread: thread})
 		}
-		// If more positions are due than this step may cover, it stops here, and the next step continues with this thread.
+		// at is not in the future if more positions are due than this step may cover. The step then stops, and the next one
+		// continues with this thread.
 		return at > p.meta.Now, err
 	})
 }

@@ -27,6 +27,7 @@ func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error)
 		return event.Run{}, err
 	}
 	defer s.Close()
+	// v is a list of one run, because showPending, which adds the pending interrupts, takes a list.
 	v := []event.Run{*viewOf(rd.state, s.Run)}
 	showEndWaits(rd.state, &v[0])
 	if err = AddTerminal(ctx, s, &v[0]); err == nil {
@@ -58,13 +59,14 @@ func (rd *RunReader) RunMessages(ctx context.Context, id event.RunID, from event
 	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) recordIterator { return s.LogRead.Each })
 }
 
-func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, of func(*state.RunRead) recordIterator) (event.Page, error) {
+// records reads one page of a run. iteratorOf chooses the form in which the records are read.
+func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, iteratorOf func(*state.RunRead) recordIterator) (event.Page, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
 		return event.Page{}, err
 	}
 	defer s.Close()
-	page, err := pageOf(ctx, s, from, maxRecords, maxBytes, of(s))
+	page, err := pageOf(ctx, s, from, maxRecords, maxBytes, iteratorOf(s))
 	return page, rd.state.StopIfDamaged(err)
 }
 
@@ -77,7 +79,8 @@ func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 	if err != nil {
 		return err
 	}
-	// A run that failed or was stopped often has no usage in its terminal event. Then the usage is summed up from its records.
+	// A run that failed or was stopped often has no usage in its terminal event, or an empty list. Only then is the usage summed
+	// up from its records.
 	if fillTerminal(v, rec.Raw); len(v.Usage) > len("[]") || v.Status == event.StatusCompleted || v.Status == event.StatusWaiting {
 		return nil
 	}
@@ -118,8 +121,8 @@ func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords
 // recordIterator iterates over a log's records, beginning at an offset, until f returns false or the tail is reached.
 type recordIterator func(ctx context.Context, from event.Offset, f func(event.Record) bool) error
 
-// viewOf is [stored.Run.View] with the pause and the concurrency of the run's agent, and the state of its limit. The
-// caller must not hold the lock.
+// viewOf is [stored.Run.View] with what can keep the run waiting: a pause of its agent, the agent's concurrency, and the run's
+// own concurrency limit. The caller must not hold s.Mu.
 func viewOf(s *state.State, r *stored.Run) *event.Run {
 	v, agents := r.View(), s.Agents.Load()
 	// The lock is taken only for a run that may be waiting for a concurrency slot: one of its own limit, or one of its agent.
@@ -132,9 +135,11 @@ func viewOf(s *state.State, r *stored.Run) *event.Run {
 	return v
 }
 
-// showEndWaits tells the host of an open run whether the end of that run lets other work begin. Then the host should let its own
-// work stop before it ends the run. [event.Run.EndWaits] has the statuses that start a deferred child. [event.Run.CancelWaits]
-// is the same warning for a requested cancel. The caller must not hold the lock.
+// showEndWaits sets the fields that warn a host that the end of its open run lets other work begin. The host should then wait
+// until its own work has stopped before it ends the run, so that the two do not overlap. The caller must not hold s.Mu.
+//
+// [event.Run.EndWaits] has the terminal statuses that start a deferred child, which is a run that waits for the end of this one.
+// [event.Run.CancelWaits] is the same warning for a run whose cancel was requested.
 func showEndWaits(s *state.State, v *event.Run) {
 	if v.Ended {
 		return

@@ -47,11 +47,12 @@ func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*
 }
 
 // endTaken ends the queued runs whose messages r takes. They complete without a host. Each is marked as skipped, and records r
-// as its taker. NewestAsker is needed only while a run is queued, so it is cleared.
+// as its taker. NewestAsker decides which interrupts are cancelled when a queued run gets its turn, so it is not needed any more.
 func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
 	for _, queued := range taken {
 		queued = writableRun(tx, queued)
 		queued.ChangeDispatch(func(d *event.Dispatch) { d.Turn, d.NewestAsker, d.TakenBy = event.TurnSkipped, stored.StreamID{}, r.ID })
+		// MaxUint64 puts no limit on the size of the events that end the run.
 		if _, err := endByCluster(tx, queued, event.StatusCompleted, math.MaxUint64); err != nil {
 			return err
 		}
@@ -71,13 +72,13 @@ func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.A
 		return await
 	}
 	switch opens, ok := tx.state.OpenRuns.InboxOpens(sid); {
-	// No queued run will enter the inbox.
 	case !ok:
-	// A message is there, so nothing is left to wait for.
+		// No queued run will enter the inbox.
 	case opens <= tx.now:
+		// A message is there, so nothing is left to wait for.
 		return event.Await{}
-	// A message will be there before the present deadline, or the wait has no deadline.
 	case await.Until == 0 || opens < await.Until:
+		// A message will be there before the present deadline, or the wait has no deadline.
 		await.Until = opens
 	}
 	return await

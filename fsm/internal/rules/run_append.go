@@ -10,7 +10,8 @@ import (
 // The rule for an append, which adds a batch of events to a run: all of them or none.
 
 // applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, waiting,
-// expected offset, producer gap, grammar, inbox. It changes nothing before all checks have passed.
+// expected offset, producer gap, grammar, inbox. It changes nothing before all checks have passed. position is that of the
+// command in its log entry. If the batch creates a run, it becomes a part of the run's internal id.
 func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, error) {
 	r, err := findRun(tx, b.Run)
 	switch {
@@ -38,7 +39,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal := p.checkGap(); refusal != nil {
 		return event.Result{Refusal: refusal}, nil
 	}
-	// walk is the state of the run's grammar after the events.
+	// The grammar is the set of rules for the order of events. walk is its state after the batch, such as the open messages.
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
 	if refusal == nil && err == nil {
 		// A host must not end a run that has timed out. This check then ends the run as failed, and refuses the batch.
@@ -120,11 +121,11 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 		thread = event.ThreadID(b.Run)
 	}
 	// The parent is optional, so its id is checked only if there is one.
-	parent := event.CheckID("parentRunId", string(started.ParentRunID))
+	parentErr := event.CheckID("parentRunId", string(started.ParentRunID))
 	if started.ParentRunID == "" {
-		parent = nil
+		parentErr = nil
 	}
-	for _, err := range []error{event.CheckID("runId", string(b.Run)), event.CheckID("threadId", string(thread)), parent} {
+	for _, err := range []error{event.CheckID("runId", string(b.Run)), event.CheckID("threadId", string(thread)), parentErr} {
 		if err != nil {
 			return refuse(&event.InvalidEvent{Reason: err.Error()}), nil
 		}
@@ -143,7 +144,7 @@ func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, e
 			return event.Result{Refusal: refusal}, nil
 		}
 	}
-	r := newRun(tx, position, b.Run, thread, started.ParentRunID, true)
+	r := newRun(tx, position, b.Run, thread, started.ParentRunID, true) // true: its events must follow the strict grammar
 	r.SetOrigin(b.Sender, nil)
 	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
 	if refusal != nil || err != nil {

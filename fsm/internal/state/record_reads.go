@@ -10,9 +10,9 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// LogRead gives access to the records of a run or a plain stream, as of one moment. The newest records are in memory (Chunks).
-// The older ones are in Badger (View), or only in the archive. Records that are deleted later can still be read, unless the read
-// has waited for the archive: see [LogRead.Pause].
+// LogRead gives access to the records of a run or a plain stream, as of one moment. A plain stream is a log of arbitrary messages
+// that belongs to no run. The newest records are in memory (Chunks). The older ones are in Badger (View), or only in the archive.
+// Records that are deleted later can still be read, unless the read has waited for the archive: see [LogRead.Pause].
 type LogRead struct {
 	stored.LogHead
 	Chunks MemoryChunks
@@ -27,8 +27,9 @@ type RunRead struct {
 	Run *stored.Run // must not be changed
 }
 
-// Each calls f with the log's records, beginning at offset from, until f returns false or the tail is reached. Step
-// records come without their content. All reads for readers go through here, so no route has to hide them itself.
+// Each calls f with the log's records, beginning at offset from, until f returns false or the tail is reached. Step records, in
+// which a host stores the results of steps, come without their content, because readers must not see it. All reads for readers
+// go through here, so no route has to hide it itself.
 func (s *LogRead) Each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
 	if s.plain {
 		return s.eachWhole(ctx, from, f)
@@ -52,11 +53,11 @@ func (s *LogRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 		more = f(r)
 		return more
 	}
-	// First read the records that are not in memory, which end at stored: from Badger, or else from the archive.
-	if stored := min(s.Chunks.from(s.Tail), s.Tail); from < stored {
-		err := s.eachLocal(ctx, from, stored, take)
+	// First read the records that are not in memory: from Badger, or else from the archive.
+	if firstInMemory := min(s.Chunks.from(s.Tail), s.Tail); from < firstInMemory {
+		err := s.eachLocal(ctx, from, firstInMemory, take)
 		if errors.Is(err, errNotLocal) {
-			err = s.eachArchived(ctx, next, stored, take)
+			err = s.eachArchived(ctx, next, firstInMemory, take)
 		}
 		if err != nil || !more {
 			return err

@@ -21,8 +21,8 @@ const (
 	maxPause   = time.Second
 )
 
-// follow returns where the deleted content is. With Job.Wait, it starts the erasure, and returns when no location works on
-// it any more.
+// follow returns the state of the erasure in each location. With Job.Wait, it starts the erasure, prints its progress, and
+// returns when no location is worth waiting for any more.
 func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
 	watches := make(map[string]*locationWatch)
 	// The first request has the log index 0, and the response names the index up to which deletions are erased. Later requests
@@ -34,15 +34,15 @@ func (j *Job) follow(ctx context.Context) (event.Erasure, error) {
 		}
 		index = erasure.Index
 		working := false
-		for _, p := range locationsOf(&erasure) {
-			if watches[p.name] == nil {
-				watches[p.name] = new(locationWatch)
+		for _, location := range locationsOf(&erasure) {
+			if watches[location.name] == nil {
+				watches[location.name] = new(locationWatch)
 			}
-			w := watches[p.name]
-			if w.last != p.ErasureProgress && p.State != event.ErasureDone {
-				fmt.Fprintln(j.Progress, cli.OneLine(p.String()))
+			w := watches[location.name]
+			if w.last != location.ErasureProgress && location.State != event.ErasureDone {
+				fmt.Fprintln(j.Progress, cli.OneLine(location.String()))
 			}
-			working = w.worthWaiting(p.ErasureProgress, time.Now(), j.Timeout) || working
+			working = w.worthWaiting(location.ErasureProgress, time.Now(), j.Timeout) || working
 		}
 		if !working {
 			return erasure, nil
@@ -79,7 +79,8 @@ func isOldNode(err error) bool {
 // locationWatch is what the job keeps of a location.
 type locationWatch struct {
 	last event.ErasureProgress
-	// The first and the last time of the present series of problems. A location can run between two failed attempts.
+	// The first and the last time of the present series of problems. A location that keeps failing can have the state "running"
+	// between two attempts, so that state does not end the series.
 	firstProblem, lastProblem time.Time
 }
 
