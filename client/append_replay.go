@@ -84,6 +84,7 @@ func (c *Client) Replay(ctx context.Context, run event.RunID, epoch event.Epoch,
 	defer events.Wait()
 	defer in.Close()
 	defer events.Stop()
+	// The first page of the log has at most 64 events. storedRun adapts that limit to the size of the events.
 	r := &replay{run: run, epoch: epoch, log: &storedRun{c: c, id: run, limit: 64}, progress: progress}
 	result, err := r.send(ctx, events)
 	if err != nil {
@@ -128,7 +129,7 @@ func (r *replay) send(ctx context.Context, in *eventfile.Ahead) (ReplayResult, e
 	}
 	r.align = alignment.NewAligner(r.log, r.run, r.log.run.ThreadID)
 	for {
-		events, inputErr := in.Next(ctx, event.MaxBatchEvents, false)
+		events, inputErr := in.Next(ctx, event.MaxBatchEvents, false) // false: do not wait for a full batch
 		if ctx.Err() != nil {
 			return ReplayResult{}, fmt.Errorf("%w: %w", r.abortError(), context.Cause(ctx))
 		}
@@ -171,7 +172,8 @@ func (r *replay) replayError(ctx context.Context, err error) error {
 		// ErrUnavailable promises that nothing was written. That is true for the last request, but not for the replay.
 		return fmt.Errorf("%w: %d events were appended before this: %v", ErrOutcomeUnknown, r.align.Appended(), err) // %v, so that errors.Is does not find ErrUnavailable
 	case errors.Is(err, event.ErrDiverged):
-		// The log can differ only because the cluster has ended the run meanwhile. Ending then returns a RunEnded instead.
+		// Perhaps the only difference is the closing events with which the cluster has ended the run meanwhile. Then the replay
+		// is correct but too late, and Ending returns a RunEnded instead of err.
 		if failed := r.log.refresh(ctx); failed != nil {
 			return err
 		}

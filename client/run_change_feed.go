@@ -52,7 +52,7 @@ func (c *Client) Changes(ctx context.Context, from ChangesFrom) iter.Seq2[Placed
 			f := &follower{
 				s:        c.servers,
 				request:  t.request,
-				read:     func(f *ssereader.Reader) (end, error) { return t.read(f, yield) },
+				read:     func(sse *ssereader.Reader) (end, error) { return t.read(sse, yield) },
 				position: func() string { return t.next.String() },
 			}
 			err = f.follow(ctx)
@@ -100,17 +100,19 @@ func (t *changesTail) locate(ctx context.Context) error {
 	return nil
 }
 
-func (t *changesTail) request(ctx context.Context, at uint32) (*http.Request, error) {
+// request builds the request that follows the changes from t.next on. server is the index of the server to send it to.
+func (t *changesTail) request(ctx context.Context, server uint32) (*http.Request, error) {
 	r := streamCall("/v1/changes")
 	r.query.Set("from", t.next.String())
 	setText(r.query, "prefix", t.wanted.Prefix)
 	setText(r.query, "threadPrefix", t.wanted.ThreadPrefix)
-	return t.s.request(ctx, at, r)
+	return t.s.request(ctx, server, r)
 }
 
-func (t *changesTail) read(f *ssereader.Reader, yield func(PlacedChange, error) bool) (end, error) {
+// read yields the changes of one connection, and returns why it has ended.
+func (t *changesTail) read(sse *ssereader.Reader, yield func(PlacedChange, error) bool) (end, error) {
 	for {
-		rec, err := f.NextRecord()
+		rec, err := sse.NextRecord()
 		switch {
 		case errors.Is(err, io.EOF):
 			return endLost, errors.New("the server ended the stream")
@@ -120,6 +122,7 @@ func (t *changesTail) read(f *ssereader.Reader, yield func(PlacedChange, error) 
 			continue
 		}
 		// The offsets can have gaps, because a caller gets only the changes of the runs that it may see.
+		// t.next moves past this change only after it is decoded, so that a new connection would read it again.
 		t.next = rec.Offset
 		change := PlacedChange{Offset: rec.Offset}
 		if err := json.Unmarshal(rec.Raw, &change.Change); err != nil {

@@ -4,7 +4,8 @@ import "github.com/runlog/runlog/event/encoding"
 
 // This file has the binary encoding of a [SchedulePlan], and of the commands in job_schedule.go.
 
-// Append appends the form that the plan has in commands and in the state. It leaves out RetainMs, which ends both.
+// Append appends the form that the plan has in commands and in the state. It leaves out RetainMs, because a command and a stored
+// schedule each write that field at their own end.
 func (p *SchedulePlan) Append(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(p.Cron)
@@ -28,7 +29,7 @@ func ReadSchedulePlan(r *encoding.Reader) SchedulePlan {
 	}
 }
 
-// encode writes one of these kinds:
+// encode writes one of these kinds. A flag is a boolean, and the part in brackets after it is there only if it is true:
 //
 //   - PutSchedule: id; plan; key; revocable flag; paused flag [flag]. A plan is cron, zone, input, agent, key and max
 //     varint of its limit, priority, timeoutMs varint, and metadata
@@ -83,5 +84,6 @@ func decodeFireSchedule(w *wireDecoder) Command {
 	return c
 }
 
-// firingCost is the additional cost of a time of a schedule, which writes the progress of the schedule beside the run.
+// firingCost is what a [FireSchedule] adds to its [Cost], the most bytes that it can write to the state. Beside the new run, it
+// writes the progress of the schedule.
 func firingCost(int, func() Command) int { return costFixed }

@@ -21,6 +21,7 @@ func (c *ReleaseToWait) encode(dst []byte) []byte {
 
 func decodeReleaseToWait(w *wireDecoder) Command {
 	c := &ReleaseToWait{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Until: Time(w.Varint()), Message: w.Flag()}
+	// Count reads the number of calls. It gets the size of one call, to reject a number that the remaining bytes cannot hold.
 	for range w.Count(uint64(len(CallID{}))) {
 		var id CallID
 		copy(id[:], w.Take(uint64(len(id))))
@@ -29,7 +30,7 @@ func decodeReleaseToWait(w *wireDecoder) Command {
 	return c
 }
 
-// encode writes: run; epoch uvarint; yield flag.
+// encode writes: run; epoch uvarint; yield flag. SetPlace gives up (yields) a run's concurrency slot, or takes it again.
 func (c SetPlace) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Run))

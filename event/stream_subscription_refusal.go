@@ -2,6 +2,10 @@ package event
 
 import "fmt"
 
+// This file has the refusals of commands about subscriptions. A subscription of the Durable Streams protocol watches streams, and
+// notifies its consumer of new messages. One such notification, with the consumer's lease, is a wake. The generation counts the
+// wakes of a subscription. A worker of the consumer claims a wake, and acknowledges the offsets that it has processed.
+
 // Values of the refusals of commands about subscriptions, for errors.Is.
 var (
 	ErrSubscriptionNotFound error = &SubscriptionNotFound{}
@@ -30,7 +34,7 @@ type WakeClaimed struct {
 	Generation uint64 `json:"generation"`
 }
 
-// NothingPending: there is nothing to claim.
+// NothingPending: a worker wants to claim a wake, but the subscription has no work for it.
 type NothingPending struct{}
 
 // BadAck: an acknowledgement names a stream without a subscription, or an offset that is too small or too large.

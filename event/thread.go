@@ -14,7 +14,8 @@ var ErrBadThreadCursor = errors.New("not a cursor of a thread: <ordinal>.<offset
 type Ordinal uint64
 
 // ThreadCursor is a position in a thread. The reader has seen all runs before Ordinal, and the first Offset events of
-// that run. The zero value is the beginning of the thread. After a restore, Ordinal also contains an [Era].
+// that run. The zero value is the beginning of the thread. After a restore from a backup, the high bits of Ordinal have the
+// number of the [Era]. So a node can recognise a cursor from before the restore.
 type ThreadCursor struct {
 	Ordinal Ordinal
 	Offset  Offset

@@ -22,7 +22,8 @@ type Config struct {
 	// Logger gets the machine's log messages. If it is nil, they are dropped.
 	Logger *slog.Logger
 	// FlushInterval is how long a change can be only in memory before it is written to Badger. 0 means 500 ms. The Raft
-	// log has the change during this time. Changes of many runs wait up to six times as long.
+	// log has the change during this time. If many runs have changed, the flush waits up to six intervals, because each flush
+	// writes keys for each of these runs.
 	FlushInterval time.Duration
 	// FlushTimeout is how long one flush can take. After that, the disk counts as hanging. 0 means 10 s. The limit is
 	// long, because a flush has many writes, can wait for Badger's own writes, and nobody waits for it. A busy disk is
@@ -32,7 +33,8 @@ type Config struct {
 	TailCacheBytes int
 	// CheckpointBytes is the minimum size of the records between two checkpoints of a projection. 0 means 1 MiB.
 	CheckpointBytes int
-	// Packs reads archived runs. If it is nil, such reads fail with [event.ErrArchiveUnavailable]. Apply never uses it.
+	// Packs reads archived runs from their packs, which are objects in the bucket. If it is nil, such reads fail with
+	// [event.ErrArchiveUnavailable]. Apply never uses it.
 	Packs PackSource
 	// Indexes reads the catalogs of the archive's packs. If it is nil, searches read the events of those archived runs that
 	// this node's index lacks.
@@ -53,6 +55,7 @@ type Config struct {
 	beforeWrite func() // for tests: simulates the disk before a flush
 }
 
+// validate checks the required settings. It also sets the defaults of the others.
 func (c *Config) validate() error {
 	if c.Dir == "" && !c.InMemory {
 		return fmt.Errorf("fsm: Config.Dir is empty")

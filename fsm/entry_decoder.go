@@ -28,7 +28,8 @@ func newEntryDecoder() entryDecoder {
 }
 
 // decode returns the entry with an [event.Append] instead of each [event.CompressedAppend]. The entry's Frames keep the
-// compressed form of the events, too. The decompressed events are valid until the next call.
+// compressed form of the events, too, so that the state can store it without compressing them again. The decompressed events are
+// valid until the next call.
 func (d *entryDecoder) decode(l *raft.Log) (rules.Entry, error) {
 	decoded, err := event.DecodeEntry(l.Data)
 	if err != nil {

@@ -32,6 +32,7 @@ import (
 // resource is a part of the API with its own routes and handlers.
 type resource = inspect.Resource
 
+// init lets the tests of another package reach a gateway's resources, without a public method.
 func init() {
 	inspect.Resources = func(g http.Handler) []resource { return g.(*Gateway).resources }
 }
@@ -53,7 +54,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			return nil, err
 		}
 	}
-	folds := flow.NewFolds(cfg.ReadWait)
+	folds := flow.NewFolds(cfg.ReadWait) // the shared memory budget for computing projections
 	// A write passes two layers before Raft. replica.Log checks the caller's grants. review.Proposer then checks that an approval
 	// still refers to the tool call that the person has seen.
 	reviewed := &review.Proposer{Next: cfg.Log, Reader: cfg.Reader, State: state, Folds: folds}
@@ -85,12 +86,13 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			Claims: cfg.Claims, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease, Skips: cfg.Skips,
 		})
 	}
-	if cfg.Skips != nil {
+	if cfg.Skips != nil { // the node has a test clock, with which tests skip time
 		all = append(all, skip.New(cfg.Skips, live))
 	}
 	if cfg.Waits != nil {
 		waiting := &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds}
-		// When a host reads the steps that its run continues from earlier runs, their deferred children are created again.
+		// A run can take over the stored steps of an earlier, failed run. Its host does not run them again, so it does not request
+		// the child runs that they have deferred. So RenewDeferred creates these children when the host reads those steps.
 		all, tails.Continue = append(all, waiting), waiting.RenewDeferred
 	}
 	if cfg.Threads != nil {

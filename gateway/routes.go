@@ -46,8 +46,8 @@ func (g *Gateway) guarded(r *route) request.Handler {
 	return func(c *gin.Context) error { return g.access.Serve(c, name, needs, handler) }
 }
 
-// handle adds to a handler what every request needs: recovery from panics, metrics, and a problem for an
-// error.
+// handle adds to a handler what every request needs: recovery from panics, metrics, and an error response (a problem) if the
+// handler returns an error.
 func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 	observe := g.metrics.request(name)
 	return func(c *gin.Context) {
@@ -58,13 +58,14 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			}
 			request.ReleaseBody(c)
 			observe(c.Writer.Status(), time.Since(start))
-			g.reportIgnored(c, name)
+			g.reportIgnored(c, name) // if the request had unknown parameters or fields
 			if g.onResponse != nil {
 				g.onResponse(c.Request, c.FullPath(), c.Writer.Status())
 			}
 		}()
 		if c.Request.Header["Prefer"] != nil {
-			// "Prefer: wait" limits the waits for the archive. "Prefer: handling=strict" is confirmed in the response.
+			// With "Prefer: wait=N", the client waits only N seconds. LimitDetours ends long polls and reads of the archive before
+			// that. With "Prefer: handling=strict", it wants unknown names to be rejected. The response confirms that preference.
 			request.LimitDetours(c)
 			confirmStrict(c)
 		}
@@ -99,7 +100,8 @@ func (g *Gateway) recovered(c *gin.Context, r any) {
 	g.writeProblem(c, errPanic)
 }
 
-// writeProblem responds with the problem of err. It logs only errors that the table does not have.
+// writeProblem responds with the problem that package response assigns to err. It logs only unexpected errors, which get the
+// code for an internal error.
 func (g *Gateway) writeProblem(c *gin.Context, err error) {
 	p := response.ProblemOf(err)
 	if p.Code == response.CodeInternal {

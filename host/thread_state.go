@@ -8,12 +8,14 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file reads the present state of a session's thread: its newest runs, and its interrupts.
+// The host stores each ACP session (a chat with its agent) as one thread. A turn is the agent's work on one prompt. This file
+// reads the present state of such a thread: its newest runs, and its interrupts.
 
 // recentRuns is how many runs a threadState has at least, if the thread has that many.
 const recentRuns = 8
 
-// threadState is the present state of a thread, with its newest runs. It leaves out the runs that are queued or skipped.
+// threadState is the present state of a thread, with its newest runs, the newest first. It leaves out the runs that are queued,
+// or that were cancelled in the queue (skipped), because they are not part of the conversation.
 type threadState struct{ client.Thread }
 
 func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadID) (threadState, error) {
@@ -33,7 +35,8 @@ func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadI
 
 func (state threadState) newest() event.RunID { return state.Runs[0].RunID }
 
-// last returns the newest run that is not bookkeeping, or the zero value if it is not among the newest runs.
+// last returns the newest run that is not bookkeeping, or the zero value if it is not among the newest runs. A bookkeeping run
+// says nothing about how the last turn ended. An example is a run that the host writes only to close a stale interrupt.
 func (state threadState) last() event.Run {
 	if i := slices.IndexFunc(state.Runs, func(run event.Run) bool { return !isBookkeeping(run) }); i >= 0 {
 		return state.Runs[i]
@@ -41,12 +44,13 @@ func (state threadState) last() event.Run {
 	return event.Run{}
 }
 
-// pending returns the agent's interrupts that have no decision in the log.
+// pending returns the interrupts that a host has raised for its agent, and that have no decision in the log.
 func (state threadState) pending() []event.Interrupt {
 	return slices.DeleteFunc(slices.Clone(state.Interrupts), func(interrupt event.Interrupt) bool {
-		interrupted, _ := interruptedRun(interrupt.InterruptID)
-		// The id of an interrupt that a host has raised contains the id of its run. Other clients' interrupts have other ids.
-		return interrupt.Status != event.InterruptPending || interrupted != interrupt.RunID
+		// A host puts the id of the run into the id of its interrupt. If the id names no run, or another one, some other
+		// writer of the thread has raised the interrupt, and it is left out.
+		runInID, _ := interruptedRun(interrupt.InterruptID)
+		return interrupt.Status != event.InterruptPending || runInID != interrupt.RunID
 	})
 }
 

@@ -2,12 +2,18 @@ package lease
 
 import "github.com/runlog/runlog/event"
 
+// This file tells metrics and autoscaling how many runs wait for a host, and whether more hosts are needed. A run is ready if a
+// claim could get it. An [offer] stands for one run. A slot is a unit of concurrency: an agent can have a maximum number of
+// slots, and so can a limit, which is a key that several runs share.
+//
+// The data on live hosts is in cs.windowPauses, because a live host also pauses the takeover windows of the runs that it claims.
+
 // Backlog describes the runs of one agent that a claim could get now, and its hosts.
 type Backlog struct {
 	Runs int
 	// Since is the time of the last change of the run that has waited longest.
 	Since event.Time
-	// Unserved is how many of the runs no live host claims.
+	// Unserved is the number of these runs for which no live host sends claims.
 	Unserved int
 	// Hosts is the number of holders that have a claim open, or had one within their lease time.
 	Hosts int
@@ -39,8 +45,8 @@ func (b Backlog) atMost(slots int) Backlog {
 // Backlogs returns the backlog of each agent that has ready runs or a live host.
 func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
 	all := make(map[event.AgentName]Backlog)
-	for h, p := range cs.windowPauses.holders {
-		if p.until > cs.windowPauses.now() {
+	for h, alive := range cs.windowPauses.holders {
+		if alive.until > cs.windowPauses.now() {
 			all[h.agent] = all[h.agent].With(Backlog{Hosts: 1})
 		}
 	}
@@ -66,6 +72,8 @@ func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) 
 		}
 		return Backlog{Runs: 1, Since: o.since}
 	}
+	// The agent's tree has tenants. A tenant's tree has single runs and cohorts. A cohort has the runs that need a slot in the
+	// same limit, so only as many of them count as that limit has free slots.
 	var ofTree func(*node) Backlog
 	ofTree = func(tree *node) (sum Backlog) {
 		tree.each(func(n *node) {
@@ -80,7 +88,7 @@ func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) 
 		})
 		return sum
 	}
-	// Some runs need no free slot of the agent, because they may use that of a run that waits for them.
+	// Some runs need no free slot of the agent. For example, a child may borrow the slot of the run that waits for it.
 	var borrowed Backlog
 	if rr.settings.Of(agent).Concurrency > 0 {
 		for _, o := range rr.search(agent, everything, anyRun).findBorrowers() {
@@ -91,11 +99,13 @@ func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) 
 	if free <= 0 {
 		return borrowed
 	}
+	// The tree has the borrowers, too. They can get a host in addition to the runs that take the free slots.
 	return ofTree(rr.byAgent[agent].tree).atMost(free + borrowed.Runs)
 }
 
-// Unserved reports whether one of the runs is ready, and all hosts that claim it are dead or have left. It is slow if many
-// runs are ready, and their hosts claim longer prefixes than runs.Prefix.
+// Unserved reports whether one of the selected runs is ready, while every host that claims it is dead or has said that it takes
+// no more runs. The check is fast if one live host claims all selected runs. If the hosts claim only parts of them (longer
+// prefixes than runs.Prefix), it may have to check each ready run.
 func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 	if cs.windowPauses.coverAll(runs, cs.windowPauses.now()) {
 		return false
@@ -103,10 +113,12 @@ func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 	return cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, cs.windowPauses.unserved()).first() != nil
 }
 
-// Unclaimed reports whether one of the runs is ready. A waiting claim would have got such a run at once, so its hosts have no
-// room for it. A run that was given back does not count, because a further host would have the same code.
+// Unclaimed reports in ok whether one of the selected runs is ready. A waiting claim would have got such a run at once, so its
+// hosts have no room for it, and a further host would help. A run does not count if a host has given it back because its code
+// cannot continue it: a further host would have the same code.
 //
-// newestHost grows when a further host that claims this run gets its first run.
+// Hosts are numbered in the order in which they get their first run. newestHost is the highest number among the hosts that claim
+// the ready run. So a caller that has started a further host sees newestHost grow when that host has begun to work.
 func (cs *Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	o := cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, func(o *offer) bool { return len(o.givenBackBy()) == 0 }).first()
 	if o == nil {

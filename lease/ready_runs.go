@@ -7,19 +7,29 @@ import (
 	"github.com/runlog/runlog/event/places"
 )
 
+// A host asks for runs with a claim. This file tracks which runs are ready, which means that a claim can get them. They wait in
+// trees, in the order in which claims get them (tenant_queues.go).
+//
+// A slot is a unit of concurrency. An agent can have a maximum number of slots, and so can a limit, which is a key that several
+// runs share. A suspect is a run whose host has died, and that may have caused the crash (crash_loop.go).
+
 // offer is a run that claims can get, now or after its present host.
 type offer struct {
-	node     // its name is the run's thread
-	item     *leaseItem
+	node // its name is the run's thread
+	// item has the state and the deadlines of the run's lease.
+	item *leaseItem
+	// dispatch has what decides which host gets the run, and when, such as its agent and its limit.
 	dispatch *event.Dispatch
 	since    event.Time
 	lease    *leaseOwner // while its lease is held or has expired
 
-	enqueued bool         // it is in a tree
-	company  int32        // see [event.Suspicion.AfterDeath]; 0: its host is not known to be dead. It can be [companyUnknown]
-	promised *Waiter      // it was picked, and the claim is not applied yet
+	enqueued bool // it is in a tree
+	// company is the number of runs that could have caused the death of this run's host, including this one. It is 0 if the host
+	// is not known to be dead, and it can be [companyUnknown]. See [event.Suspicion.AfterDeath].
+	company  int32
+	promised *Waiter      // the claim for which it was picked, until that claim is applied
 	counted  places.State // how it counts in the slots of its agent
-	givenUp  bool         // it was released without a window, which asks for its end
+	givenUp  bool         // its host has released it with a takeover window of 0, which asks the cluster to end it
 }
 
 // leaseOwner says who has a run, or has had it last.
@@ -39,26 +49,26 @@ func (o *offer) claimable() bool {
 	return o.item.state != event.LeaseStateHeld && !o.item.cancel && !o.dispatch.Deferred() && !o.givenUp
 }
 
-// readyRuns knows which runs are ready, and which hosts have runs. It is computed from the views of runs, the settings of
-// agents, and the claims.
+// readyRuns knows which runs are ready, and which hosts have runs. It is only in the leader's memory. It is computed from what
+// the state machine reports about runs ([event.LeaseView]), the settings of agents, and the claims.
 type readyRuns struct {
 	agents
 	byAgent      map[event.AgentName]*tenantQueues
-	turns        turns
+	turns        turns // when each tenant last got a run
 	limits       map[event.LimitKey]*limit
 	holders      holders
-	suspects     suspectsBelow
+	suspects     suspectsBelow                     // the ready suspects, by the thread of the run that they descend from
 	byKey        map[event.IdempotencyKey][]*offer // the runs that each claim has got
-	windowPauses *windowPauses
+	windowPauses *windowPauses                     // which hosts are alive. They pause the takeover windows of ready runs
 	// dirtyAgents has the agents for which a claim can get a run that it could not get before.
 	dirtyAgents map[event.AgentName]struct{}
 }
 
-func newReadyRuns(e *windowPauses) *readyRuns {
+func newReadyRuns(pauses *windowPauses) *readyRuns {
 	return &readyRuns{
 		agents:  agents{pauseOfAll: windowPause{until: never}, pauseOfUnoffered: windowPause{until: never}, agentPauses: make(map[event.AgentName]*windowPause)},
 		byAgent: make(map[event.AgentName]*tenantQueues), limits: make(map[event.LimitKey]*limit), holders: make(holders), suspects: make(suspectsBelow),
-		byKey: make(map[event.IdempotencyKey][]*offer), windowPauses: e, dirtyAgents: make(map[event.AgentName]struct{}),
+		byKey: make(map[event.IdempotencyKey][]*offer), windowPauses: pauses, dirtyAgents: make(map[event.AgentName]struct{}),
 		turns: turns{agents: make(map[event.AgentName]*agentTurns)},
 	}
 }
@@ -99,7 +109,8 @@ func (rr *readyRuns) remove(o *offer) {
 	}
 }
 
-// leaveHolder removes a run from its host. If the run was a suspect, the host may now get another suspect, of any agent.
+// leaveHolder removes a run from its host. Suspects are kept apart on different hosts. So if the run was a suspect, the host may
+// now get another one, of any agent.
 func (rr *readyRuns) leaveHolder(holder hostID, o *offer) {
 	if rr.holders.remove(holder, o) {
 		rr.markAllDirty()
@@ -118,6 +129,7 @@ func (rr *readyRuns) enqueue(o *offer) {
 	rr.turns.of(o.agent()).count(event.Tenant(o.name), +1)
 	rr.suspects.add(o)
 	rr.recount(o, places.Ready)
+	// The runs that need a slot in the same limit wait together, in a cohort.
 	if o.needsSlot() {
 		rr.joinCohort(o)
 		return

@@ -7,26 +7,30 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Connect returns the events that bring a connecting AG-UI client up to date. It is [Prelude] for a client that may already have
-// messages. clientIDs are their ids, in the client's order.
+// Connect returns the events that bring a connecting AG-UI client up to date. Like [Prelude], it sends RUN_STARTED, snapshots of
+// the state and the messages, and the start events of all that is still open. But this client may already have messages from an
+// earlier connection. clientIDs are their ids, in the client's order.
 //
-// The client merges a MESSAGES_SNAPSHOT into its messages and keeps its own order. So a result that was inserted in the
-// middle since then would come last. To avoid this, a snapshot with only the first message is sent before the real one.
-// It makes the client drop the other messages.
+// The client merges a MESSAGES_SNAPSHOT into its messages and keeps its own order. So if the transcript has got a tool result
+// between two messages that the client has, the client would show it last. To avoid this, a snapshot with only the first message
+// is sent before the real one. It makes the client drop the other messages.
 func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, clientIDs []string) [][]byte {
 	t := transcript.(*transcriptFold)
-	var first []byte
+	var clearing []byte
 	if t.differsInOrder(clientIDs) {
-		first = t.conv.clearingSnapshot()
+		clearing = t.conv.clearingSnapshot()
 	}
-	return prelude(run, thread, t, state, first)
+	return prelude(run, thread, t, state, clearing)
 }
 
 // clearingSnapshot returns a snapshot after which the client has only one message, with the id of the conversation's first one.
 func (c *conversation) clearingSnapshot() []byte {
+	// The message is only a placeholder, which the real snapshot replaces. It is a reasoning message, because the client keeps
+	// all its reasoning if a snapshot has none.
 	m := &message{id: c.firstID(), role: roleReasoning, kind: contentText}
 	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
-	// The client keeps its activities if a snapshot has none. With null here, the snapshot counts for activities of all types.
+	// An activity is an AG-UI message that is only for display, such as a plan. The client keeps its activities if a snapshot
+	// has none. This metadata says that the snapshot is complete for all types of activities, so the client drops them.
 	if c.hasActivity() {
 		b = append(b, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
 	}
@@ -103,6 +107,7 @@ func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending
 // ConnectEmpty returns all events for a client that connects to a thread without runs. They include no
 // MESSAGES_SNAPSHOT, because this would remove what the client shows before the first run.
 func ConnectEmpty(run event.RunID, thread event.ThreadID) [][]byte {
+	// ids is the beginning of a JSON object with both ids. ids[1:] leaves out its "{".
 	ids := appendField(appendField([]byte{'{'}, "threadId", quote(string(thread))), "runId", quote(string(run)))
 	return [][]byte{
 		append(append([]byte(`{"type":"RUN_STARTED",`), ids[1:]...), '}'),

@@ -20,7 +20,8 @@ import (
 type Reading struct {
 	transcript *transcriptFold
 	origins    map[messageKey]origin
-	// The next two fields tell a [Tallier] when the run's titles are known.
+	// The next two fields serve a [Tallier], which takes the titles for lists of runs and threads from the first messages. They
+	// tell it when it has seen enough.
 	hasUserMessage bool // the run has a message of the user
 	hasReply       bool // after it, the run began a message with another role
 }
@@ -31,8 +32,8 @@ type origin struct {
 	typ    event.Type
 }
 
-// messageKey names a message by its id, because a snapshot replaces the message itself. Lenient runs also have messages
-// without an id.
+// messageKey names a message by its id, because a snapshot replaces the message itself. A run with "grammar": "lenient" can also
+// have messages without an id. Their key is their address.
 type messageKey struct {
 	id      string
 	unnamed *message
@@ -45,7 +46,7 @@ func (m *message) key() messageKey {
 	return messageKey{id: keyOf(m.id)}
 }
 
-// NewReading returns the reading of a run without events. number is as in [NumberRun].
+// NewReading returns the reading of a run without events. number is the run's number in its thread, from 1: see [NumberRun].
 func NewReading(number uint64) *Reading {
 	r := &Reading{transcript: newTranscript(), origins: make(map[messageKey]origin)}
 	r.transcript.ids.beginRun(number)
@@ -78,8 +79,10 @@ func (r *Reading) apply(f *eventFields, offset event.Offset) {
 		}
 	case t.conv.len > before: // the event has added one message
 		added := t.conv.tail
+		// Usually the new message is the last one. But a tool result is inserted after the message that has its call (owner),
+		// at the end of the sequence of results that follows that message.
 		if call, ok := t.conv.calls[string(f.key(fToolCallID))]; ok && f.typ == event.TypeToolCallResult && f.has(fToolCallID) {
-			added = call.owner.next.sequence.last // a result goes to the end of the results that follow its call's message
+			added = call.owner.next.sequence.last
 		}
 		r.recordOrigin(added.msg, at)
 		r.hasReply = r.hasReply || r.hasUserMessage && added.msg.role != roleUser
@@ -139,6 +142,7 @@ func (m *PlainMessage) Hash() uint64 {
 // Messages returns the messages in the order of the transcript. Activities are left out, because they are not text.
 func (r *Reading) Messages() iter.Seq[PlainMessage] {
 	return func(yield func(PlainMessage) bool) {
+		// replaced has the unsuccessful tool results whose calls have got another result from a later run. They are left out.
 		turnStart, replaced := r.turnStart(), r.transcript.replacedResults()
 		source := SourceHistory
 		var texts [][]byte
@@ -179,7 +183,8 @@ func (r *Reading) turnStart() *entry {
 	return conv.head
 }
 
-// Withdrawn contains the hashed ids of what a run has withdrawn. Clients can send such messages back as history.
+// Withdrawn contains the hashed ids of the messages and calls that a run has withdrawn, which means removed from its transcript.
+// For example, a host withdraws a half-written reply before its step runs again. Clients can send such messages back as history.
 type Withdrawn map[uint64]bool
 
 // Withdrawn returns what the run has withdrawn.
@@ -189,7 +194,7 @@ func (r *Reading) Withdrawn() Withdrawn { return r.transcript.ids.withdrawn }
 func (w Withdrawn) Has(id string) bool { return w[hashID(messageIDs, id)] }
 
 func (m *message) roleName() string {
-	if m.role == roleOther {
+	if m.role == roleOther { // AG-UI does not define this role. Its name is then stored in activityType
 		return goString([]byte(m.activityType))
 	}
 	return roleNames[m.role]

@@ -42,16 +42,16 @@ func NewStatistics() *Statistics {
 func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, imported bool) {
 	s.runs[status]++
 	for _, c := range t.Calls {
-		// The call has no result in its own run, but a later run of the thread can have one, as after an approval. The call takes the
-		// oldest such result that is left, which is the last of the list.
+		// Waiting is the call's key if the call has no result in its own run. A later run of the thread can have one, as after
+		// an approval. The call takes the oldest such result that is left, which is the last of the list.
 		if c.Waiting != 0 {
 			key := threadCall{thread, c.Waiting}
 			if late := s.lateResults[key]; len(late) > 0 {
-				first := late[len(late)-1]
+				oldest := late[len(late)-1]
 				s.lateResults[key] = late[:len(late)-1]
-				c.Failed, c.Interrupted = first.Failed, first.Interrupted
-				if first.Timed {
-					c.LoggedMs, c.RecordedMs = first.TookMs, first.TookMs
+				c.Failed, c.Interrupted = oldest.Failed, oldest.Interrupted
+				if oldest.Timed {
+					c.LoggedMs, c.RecordedMs = oldest.TookMs, oldest.TookMs
 				}
 			}
 		}
@@ -89,6 +89,8 @@ func (s *Statistics) addCall(c *TalliedCall, imported bool) {
 	if c.Interrupted {
 		tool.Interrupted++
 	}
+	// LoggedMs is the call's duration by the times of the log. In an imported run, those are the times of the import, so the
+	// timestamps in the events count instead (RecordedMs). A negative duration is unknown.
 	ms := c.LoggedMs
 	if imported {
 		ms = c.RecordedMs

@@ -81,6 +81,7 @@ func summaryInputOf(msgs []*message) (in summaryInput) {
 				decodedMessage.passages = append(decodedMessage.passages, passage{text: export.TextOf(part)})
 			}
 		}
+		// The content is a list of parts. Replace it with one text that joins all passages.
 		if m.kind == contentJSON {
 			text, _ := decodedMessage.content(math.MaxInt)
 			decodedMessage.whole.setText(text)
@@ -107,10 +108,12 @@ func (in summaryInput) within(room int) []*message {
 	room = max(room, summary+room/2)
 	fits := func(limits textLimits) bool { return jsonChars(in.cut(limits)) <= room }
 	for _, stage := range cutStages {
-		most := min(limits[stage.kind], utf8.UTFMax*room)
+		// The search goes from the stage's minimum to maxLimit. A longer text cannot fit, even with 4 bytes for each character.
+		maxLimit := min(limits[stage.kind], utf8.UTFMax*room)
 		limits[stage.kind] = stage.minBytes
 		if fits(limits) {
-			tooMany := sort.Search(most-stage.minBytes, func(more int) bool { return !fits(limits.raised(stage.kind, more)) })
+			// tooMany is the smallest number of bytes above the minimum with which the messages no longer fit.
+			tooMany := sort.Search(maxLimit-stage.minBytes, func(more int) bool { return !fits(limits.raised(stage.kind, more)) })
 			return in.cut(limits.raised(stage.kind, max(0, tooMany-1)))
 		}
 	}
@@ -149,6 +152,7 @@ func (m inputMessage) cut(limits textLimits) *message {
 	short.calls = slices.Clone(short.calls)
 	for i, c := range short.calls {
 		if text, isCut := withoutMiddle(m.arguments[i], limits[argumentTexts]); isCut {
+			// Arguments without their middle are no valid JSON. So they become a string in an object.
 			short.calls[i] = &call{id: c.id, name: c.name, args: bodyOf(`{"cut":` + quote(text) + `}`)}
 		}
 	}
@@ -167,9 +171,10 @@ func (m inputMessage) content(limit int) (_ string, isCut bool) {
 	return strings.Join(texts, "\n"), isCut
 }
 
-// withoutMiddle keeps about limit bytes of a text. Its end stays, because that often has the outcome or the user's request.
+// withoutMiddle keeps about limit bytes of a text: three quarters from its beginning, and one from its end. The end stays,
+// because it often has the outcome or the user's request.
 func withoutMiddle(text string, limit int) (_ string, isCut bool) {
-	const markBytes = 40
+	const markBytes = 40 // about the size of the note that replaces the middle. A smaller cut would save nothing
 	if len(text)-markBytes <= limit {
 		return text, false
 	}

@@ -48,6 +48,7 @@ func hasPartsMark(meta *metadata) bool {
 
 // resultPart converts one content part of OpenAI Agents or TanStack AI to an AG-UI content part. It returns nil for any other value.
 func resultPart(part []byte) json.RawMessage {
+	// field returns a string field as JSON, with its quotes, or "" if the part has no such string.
 	field := func(name string) string {
 		if value := scan.Member(part, name); scan.IsString(value) {
 			return string(value)
@@ -67,6 +68,7 @@ func resultPart(part []byte) json.RawMessage {
 		return file("document", "url", address)
 	case kind == "file" && field("file_data") != "":
 		return file("document", "data", field("file_data"))
+	// The part already has the form of AG-UI: a type that AG-UI defines, and a source.
 	case partFields[kind] != nil && scan.IsObject(scan.Member(part, "source")):
 		return part
 	}

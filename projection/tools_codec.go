@@ -2,6 +2,10 @@ package projection
 
 import "github.com/runlog/runlog/event"
 
+// A checkpoint stores the state of a fold, so that a reader need not process all events again. This file encodes and decodes the
+// checkpoint of the tool history. A call has two kinds of times: a moment is an event's offset and time in the log, and a stamp
+// is the optional field timestamp that the writer has put into the event.
+
 // Bits of a call's flags.
 const (
 	callEnded       = 1 << 0

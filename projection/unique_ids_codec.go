@@ -8,7 +8,8 @@ import (
 
 // A checkpoint stores the state of a fold, so that a reader need not process all events again. This file encodes and decodes the
 // part for [uniqueIDs], which renames ids that were used more than once. Each map is written as its length and then its entries,
-// sorted by key, so that equal states have equal bytes. The decoder must read the fields in the encoder's order.
+// sorted by key, so that equal states have equal bytes. The decoder must read the fields in the encoder's order. A key of 64 bits
+// (h) is a hash. [uniqueIDs] explains the fields.
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 

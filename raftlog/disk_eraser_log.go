@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/raftlog/trimming"
 )
 
-// logEraser removes all present entries from the files of the log, and all received snapshots.
+// logEraser removes all present entries from the files of the log, and all received snapshots. An erasure needs that, because
+// they can still have the events of deleted runs.
 //
 // It uses the usual way: a snapshot, and then the compactor trims the log. So a leader keeps the entries that a member or
 // the continuous backup needs. The log never becomes empty, because Raft would then take snapshots again and again.
@@ -35,7 +36,7 @@ type logEraser struct {
 	maxWait time.Duration
 }
 
-// emptyCommand changes nothing, because no run has the empty id. Nodes of all versions can apply it.
+// emptyCommand is a no-op: it deletes the run with the empty id, which cannot exist. Nodes of all versions can apply it.
 var emptyCommand = event.DeleteRun{}
 
 // erase returns nil when no file has an entry that was stored before the call. It needs a leader.

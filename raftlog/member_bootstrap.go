@@ -26,18 +26,19 @@ func (n *Node) bootstrap(rc *raft.Config) error {
 	if len(n.cfg.Bootstrap) == 0 {
 		return nil
 	}
-	has, err := raft.HasExistingState(n.guard, n.stores.Votes, n.snapshots)
+	// n.guard is the log store, with checks for a failing disk. It has nothing to do with n.bootstrapGuard.
+	hasHistory, err := raft.HasExistingState(n.guard, n.stores.Votes, n.snapshots)
 	if err != nil {
 		return err
 	}
-	if !has && n.state.Applied() > 0 {
+	if !hasHistory && n.state.Applied() > 0 {
 		return errors.New("the state is not empty but there is no log")
 	}
 	if err := n.bootstrapGuard.checkListed(context.Background()); err != nil {
 		return err
 	}
 	// The node has a history already, or an existing cluster has it as a member and will send the log.
-	if has || n.bootstrapGuard.expected.Load() {
+	if hasHistory || n.bootstrapGuard.expected.Load() {
 		return nil
 	}
 	var c raft.Configuration
@@ -62,20 +63,20 @@ type bootstrapGuard struct {
 }
 
 // empty reports whether this node has at most its first configuration. So it has never led or followed a leader.
-func (w *bootstrapGuard) empty() bool {
+func (b *bootstrapGuard) empty() bool {
 	// The first configuration is entry 1 of the log.
-	if last, err := w.log.LastIndex(); err != nil || last > 1 || w.peerIdentity.state.Applied() > 0 {
+	if last, err := b.log.LastIndex(); err != nil || last > 1 || b.peerIdentity.state.Applied() > 0 {
 		return false
 	}
-	snapshots, err := w.snapshots.List()
+	snapshots, err := b.snapshots.List()
 	return err == nil && len(snapshots) == 0
 }
 
 // run polls the listed nodes as long as this node is empty, because the node with the cluster can start later.
-func (w *bootstrapGuard) run(ctx context.Context) {
-	for len(w.list) > 1 && w.empty() && sleep.For(ctx, pollListEvery) == nil {
-		if err := w.checkListed(ctx); err != nil && ctx.Err() == nil && w.empty() {
-			w.peerIdentity.failure.fatal(err)
+func (b *bootstrapGuard) run(ctx context.Context) {
+	for len(b.list) > 1 && b.empty() && sleep.For(ctx, pollListEvery) == nil {
+		if err := b.checkListed(ctx); err != nil && ctx.Err() == nil && b.empty() {
+			b.peerIdentity.failure.fatal(err)
 			return
 		}
 	}
@@ -83,14 +84,15 @@ func (w *bootstrapGuard) run(ctx context.Context) {
 
 // checkListed asks the listed nodes, if this node is empty. It returns an error if a cluster exists without this node, or knows
 // it with another data directory.
-func (w *bootstrapGuard) checkListed(ctx context.Context) error {
-	if !w.empty() {
+func (b *bootstrapGuard) checkListed(ctx context.Context) error {
+	if !b.empty() {
 		return nil
 	}
 	var existing []listedNode
-	for _, other := range w.peerIdentity.identifyListed(ctx, w.list) {
-		// Only one kind of rejection matters here. Stranger says that the other node knows this node's id with another directory.
-		if err := w.peerIdentity.checkResponse(&other.Greeting); other.Stranger {
+	for _, other := range b.peerIdentity.identifyListed(ctx, b.list) {
+		// Stranger says that the other node knows this node's id with another data directory. checkResponse then always
+		// returns an error. Its other errors do not matter here.
+		if err := b.peerIdentity.checkResponse(&other.Greeting); other.Stranger {
 			return err
 		}
 		if other.ClusterID != "" {
@@ -100,12 +102,12 @@ func (w *bootstrapGuard) checkListed(ctx context.Context) error {
 	// Known says that the other node has this node in its configuration. A node that is not Opened yet cannot say that. Then
 	// waiting is safe, and the next check decides.
 	expected := slices.ContainsFunc(existing, func(other listedNode) bool { return other.Known || !other.Opened })
-	w.expected.Store(expected)
+	b.expected.Store(expected)
 	if expected || len(existing) == 0 {
 		return nil
 	}
 	return fmt.Errorf("cluster %s exists and node %s is not in it: start it with --join instead of --bootstrap, and give it the URL of node %s at %s",
-		existing[0].ClusterID, w.peerIdentity.nodeID, existing[0].NodeID, existing[0].entry.HTTP)
+		existing[0].ClusterID, b.peerIdentity.nodeID, existing[0].NodeID, existing[0].entry.HTTP)
 }
 
 // listedNode is a node that has responded at the address of an entry of the bootstrap list.

@@ -19,7 +19,7 @@ type lifecycleRule struct {
 	narrow   bool     // true if it also has a condition that only some of these objects meet
 
 	deletes        bool     // it deletes the current versions of objects
-	classes        []string // the storage classes to which it moves current versions. They may not be readable
+	classes        []string // the storage classes to which it moves current versions. Some cannot be read at once
 	oldVersionDays int      // after which it removes old versions. 0: never
 }
 

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// The archive stores many ended runs in one object, a pack. For queries with SQL, each pack also gets one Parquet file in
+// each of three tables: runs, messages and tool_calls. This file builds these Parquet files.
+
 // Folder is the beginning of the keys of all files.
 const Folder = "tables/"
 
@@ -93,6 +96,7 @@ type pageCodec struct{ *zstd.Codec }
 
 // Encode first makes room for a page that cannot be compressed. Growing in steps would need five times the memory.
 func (c pageCodec) Encode(dst, page []byte) ([]byte, error) {
+	// Such a page grows a little, by the headers of zstd's frame and blocks.
 	if room := len(page) + len(page)/1000 + 64; cap(dst) < room {
 		dst = make([]byte, 0, room)
 	}
@@ -120,8 +124,9 @@ type rowWriter[Row any] interface {
 
 // newTable starts a file.
 //
-// parquet.SkipPageBounds cannot replace [shortBoundsSchema] and [withoutLongBounds]. With it, the library writes an empty
-// minimum and maximum into the page index, and an engine that uses this index skips rows that match.
+// Parquet stores the bounds (minimum and maximum) of each column. [shortBoundsSchema] and [withoutLongBounds] keep long texts
+// out of them. The option parquet.SkipPageBounds cannot do that job. With it, the library writes an empty minimum and maximum
+// into the page index, and an engine that uses this index skips rows that match.
 func newTable[Row any](name string, codec pageCodec) *table[Row] {
 	t := new(table[Row])
 	t.rows = parquet.NewGenericWriter[Row](&t.file,

@@ -21,9 +21,12 @@ var ErrInterrupted = errors.New("the step was cut off, and must not run again")
 // Error is the stored failure of a step. Each host gets the same.
 //
 // It does not wrap the error that the step's function has returned, because the next host would not have that error. So
-// errors.As does not find it: read Cause instead. But errors.Is works on every host. It matches each target that has the
-// type and the text of the function's error, or of one of the first 32 errors that it has wrapped. The methods Is of those
-// errors count only for the common errors of the packages context, errors, io/fs and os.
+// errors.As does not find it: read Cause instead.
+//
+// But errors.Is works on every host. The record stores a hash of the type and the text of the function's error, and of the first
+// 32 errors that it wraps. A target with the same type and text matches. For example, if the function returns
+// fmt.Errorf("pay: %w", ErrNoFunds), then errors.Is(err, ErrNoFunds) is true. A match that needs an error's own method Is works
+// only if the target is a common error of the packages context, errors, io/fs or os, such as fs.ErrNotExist.
 //
 // Any other error of a step means that the agent must stop and return it.
 type Error struct {
@@ -36,8 +39,8 @@ type Error struct {
 	Code string
 	// RunID is the child of a [Call] that has failed.
 	RunID event.RunID
-	// Cause describes the error of the function, or of the child's agent. If that error is or wraps an Error, then Cause,
-	// Code and RunID are those of that Error.
+	// Cause describes the error of the function, or of the child's agent. Steps can be nested: if the function only returns or
+	// wraps the Error of an inner step, then Cause, Code and RunID are those of the inner step.
 	Cause Cause
 
 	interrupted bool
@@ -113,8 +116,9 @@ func (r record) failed(isTool bool) *Error {
 	return e
 }
 
-// causeWith is for a step or an agent that fails with an error that wraps e. outer describes that error. The result is the
-// stored cause of e, with the marks and the public text of outer.
+// causeWith returns the cause to store for a step or an agent that fails with an error that wraps e. outer describes that error.
+// The result is the stored cause of e, with two fields from outer: the hashes for errors.Is (Marks), and the text that the
+// program has chosen to show to the run's readers (Public).
 func (e *Error) causeWith(outer cause) json.RawMessage {
 	var all map[string]json.RawMessage
 	if json.Unmarshal([]byte(e.stored), &all) != nil { // nothing is stored: the program has made this Error itself

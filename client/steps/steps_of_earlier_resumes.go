@@ -21,19 +21,20 @@ import (
 // records say.
 type earlierStep struct {
 	event.EarlierStep
-	histories stepHistories // the names begin with Name
+	histories stepHistories // what the records say about this step and the steps inside it, by their names
 }
 
-// isCall reports whether o is a tool for a call with this id. A transcript can rename a call, so both of its ids count.
-func (o *earlierStep) isCall(id string) bool { return id == o.ToolCallID || id == o.OriginalID }
+// isCall reports whether the step is a tool for a call with this id. A transcript can rename a call, so both of its ids count.
+func (s *earlierStep) isCall(id string) bool { return id == s.ToolCallID || id == s.OriginalID }
 
 // earlierRuns has the steps of earlier runs that count for this run.
 type earlierRuns struct {
 	tools []*earlierStep
 	steps map[string]*earlierStep // the steps outside tools, by their names
 
-	mu   sync.Mutex
-	used map[*earlierStep]bool // a step has taken this tool, or this run has made a new call with its id
+	mu sync.Mutex
+	// used has the tools that no step may continue any more. A step has taken them, or this run has made a new call with their id.
+	used map[*earlierStep]bool
 }
 
 // checkNoEarlierRuns is for a node that is too old to tell what earlier runs have done. It returns
@@ -67,20 +68,20 @@ func hasResume(input json.RawMessage) bool {
 func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
 	e := &earlierRuns{steps: map[string]*earlierStep{}, used: map[*earlierStep]bool{}}
 	for _, step := range steps {
-		o := &earlierStep{step, newStepHistories()}
+		earlier := &earlierStep{step, newStepHistories()}
 		for _, stored := range step.Records {
 			r, err := parseCopied(stored.Event, stored.Events)
 			if err != nil {
 				return nil, fmt.Errorf("the step %s of run %s: %w", step.Name, step.RunID, err)
 			}
 			if r.name() != "" {
-				o.histories.add(r, 0, 0)
+				earlier.histories.add(r, 0, 0) // a record of another run has no offset and no time in this one
 			}
 		}
 		if step.ToolCallID == "" {
-			e.steps[step.Name] = o
+			e.steps[step.Name] = earlier
 		} else {
-			e.tools = append(e.tools, o)
+			e.tools = append(e.tools, earlier)
 		}
 	}
 	return e, nil
@@ -89,9 +90,9 @@ func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {
 // results returns the TOOL_CALL_RESULT events of the earlier tools that this run's branch lacks. hasResult has the ids of the
 // calls that have a result in this run already.
 func (e *earlierRuns) results(hasResult map[string]bool) (events []event.Event) {
-	for _, o := range e.tools {
-		// o.Result is empty, and the parser fails, if the tool has not finished or the branch has its result.
-		if result, err := event.ParseEvent(o.Result); err == nil && !hasResult[result.Header.ID] {
+	for _, tool := range e.tools {
+		// tool.Result is empty, and the parser fails, if the tool has not finished or the branch has its result.
+		if result, err := event.ParseEvent(tool.Result); err == nil && !hasResult[result.Header.ID] {
 			events = append(events, result)
 		}
 	}
@@ -104,9 +105,9 @@ func (e *earlierRuns) take(callID string) *earlierStep {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var found *earlierStep
-	for _, o := range e.tools {
-		if o.isCall(callID) && !e.used[o] && (found == nil || o.ToolCallID == callID) {
-			found = o
+	for _, tool := range e.tools {
+		if tool.isCall(callID) && !e.used[tool] && (found == nil || tool.ToolCallID == callID) {
+			found = tool
 		}
 	}
 	if found != nil {
@@ -119,24 +120,27 @@ func (e *earlierRuns) take(callID string) *earlierStep {
 func (e *earlierRuns) recordCalls(events []event.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, o := range e.tools {
-		e.used[o] = e.used[o] || slices.ContainsFunc(events, func(e event.Event) bool {
-			return e.Header.Type == event.TypeToolCallStart && o.isCall(e.Header.ID)
+	for _, tool := range e.tools {
+		e.used[tool] = e.used[tool] || slices.ContainsFunc(events, func(e event.Event) bool {
+			return e.Header.Type == event.TypeToolCallStart && tool.isCall(e.Header.ID)
 		})
 	}
 }
 
 // inherit sets the history, the source and the idempotency key of a step, from what earlier hosts and earlier runs have stored.
+// The source is the run and the name under which the step first began, and the key is computed from it. t.outer is the scope
+// that calls the step, and t.local is the step's name in that scope.
 func (t *stepCall) inherit() {
 	t.history, t.source = t.outer.history(t.local), t.outer.source.inner(t.local)
 	t.key = event.StepKey(t.source.runID, t.source.name)
 	if t.callID != "" {
 		t.inheritTool()
-	} else if o := t.outer.execution.earlier.steps[t.name()]; o != nil && !t.outer.inTool {
+	} else if earlier := t.outer.execution.earlier.steps[t.name()]; earlier != nil && !t.outer.inTool {
 		// An earlier run has begun this step outside tools, so the step keeps its key. Usually it runs again. With NoRepeat, it
-		// gets the earlier outcome instead. If it was cut off there, the added begin makes it count as cut off here.
-		t.key = event.StepKey(o.RunID, o.Name)
-		if before := o.histories.steps[o.Name]; !t.mayRepeat && (before.outcome != nil || !before.betweenAttempts || before.cutOffEarlier) {
+		// does so only if the earlier run stopped while the step waited for its next attempt, and no attempt was left cut off.
+		// Otherwise it gets the earlier outcome. If there is none, begins of at least 1 makes it count as cut off in this run.
+		t.key = event.StepKey(earlier.RunID, earlier.Name)
+		if before := earlier.histories.steps[earlier.Name]; !t.mayRepeat && (before.outcome != nil || !before.betweenAttempts || before.cutOffEarlier) {
 			t.history.begins, t.earlierOutcome = max(t.history.begins, 1), before.outcome
 		}
 	}
@@ -146,15 +150,16 @@ func (t *stepCall) inherit() {
 func (t *stepCall) inheritTool() {
 	x := t.outer.execution
 	own := x.journal.history(t.name())
-	o := x.earlier.take(t.callID)
+	earlier := x.earlier.take(t.callID)
 	// Some models use the id of a call again. The call is a new one if this run has made it before the tool's first record,
 	// or if a failed run that this one retries has made it. It then has nothing to do with the earlier tool.
-	at, made := x.journal.calls[t.callID]
-	isNewCall := made && (!own.called() || at < own.first) || x.journal.retriedCalls[t.callID]
-	if o == nil || isNewCall {
+	// callOffset is where this run has made the call, and own.first is the offset of the tool's first record in this run.
+	callOffset, made := x.journal.calls[t.callID]
+	isNewCall := made && (!own.called() || callOffset < own.first) || x.journal.retriedCalls[t.callID]
+	if earlier == nil || isNewCall {
 		return
 	}
-	before := o.histories.steps[o.Name]
-	t.source, t.hasResult, t.earlierOutcome = source{o.RunID, o.Name, o.histories}, o.Answered, before.outcome
-	t.history, t.key = own.following(before), event.StepKey(o.RunID, o.Name)
+	before := earlier.histories.steps[earlier.Name]
+	t.source, t.hasResult, t.earlierOutcome = source{earlier.RunID, earlier.Name, earlier.histories}, earlier.Answered, before.outcome
+	t.history, t.key = own.following(before), event.StepKey(earlier.RunID, earlier.Name)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A run that has ended with an interrupt is not open any more, but a later decision continues its work. So `runlog cancel` also
-// cancels pending interrupts (--questions), or else says how many it has left.
+// cancels pending interrupts (--questions), or else says how many it has left. This file finds and counts them.
 
 // interruptedRuns yields the runs of a filter that have ended with interrupts which are still pending.
 func interruptedRuns(ctx context.Context, cl *client.Client, q event.RunQuery) iter.Seq2[event.Run, error] {
@@ -38,8 +38,10 @@ func pendingInterrupts(run *event.Run) int {
 // reportInterrupts says how many interrupts a cancel has left pending. ending has the cancelled runs that were on hosts, and so
 // may not have ended yet. The cancel has happened, so a failure to count is only a warning.
 func (c *cancelCmd) reportInterrupts(ctx context.Context, cl *client.Client, t *cli.Terminal, ending []event.Run) {
+	// advice is what the user can do about them: add the flag, or repeat the command if it had the flag already.
 	advice := "--questions"
 	if c.Questions {
+		// This cancel has also closed the interrupts that the runs in ending have resumed, so they do not become pending again.
 		advice, ending = "The same command", nil
 	}
 	switch n, err := c.countInterrupts(ctx, cl, ending); {

@@ -33,6 +33,7 @@ func (c *Cursor) LookUp(key []byte) (value []byte, found bool, err error) {
 	if c.moveTo(key); !c.it.Valid() || !bytes.Equal(c.it.Item().Key(), key) {
 		return nil, false, nil
 	}
+	// A stored value ends with a checksum. Sealed reads both, and Unseal checks and removes the checksum.
 	if value, err = Sealed(c.txn, c.it.Item()); err != nil {
 		return nil, false, fmt.Errorf("read %q: %w", key, err)
 	}

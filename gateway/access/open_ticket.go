@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A ticket is a short-lived credential that an app's server gets for a browser. Its grants are its permissions. A node without
+// access control is called open. It issues tickets, too, so that the same app works with it. This file makes and reads those.
+
 // OpenTicket is the ticket of a node without access control. No node checks it.
 const OpenTicket = "open"
 

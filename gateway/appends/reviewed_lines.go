@@ -8,13 +8,13 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// Most lines of a stream of appends are proposed in groups. But a line that resumes an interrupt, or that has a snapshot of
-// messages, can first need a review. The review compares it with its thread, so that an approval applies only to the tool
-// call that the person has seen (see package review). This file proposes such lines one by one, and keeps the order within
-// a thread.
+// A stream of appends is one long request, in which each line is an append. Most lines are proposed to Raft in groups. But a line
+// that resumes an interrupt, or that has a snapshot of messages, can first need a review. The review compares it with its thread,
+// so that an approval applies only to the tool call that the person has seen (see package review). This file proposes such lines
+// one by one, and keeps the order within a thread.
 
 // propose carries out the lines of a group, and responds to them. Lines that need a review come last, because the review
-// must see the lines before them.
+// must see the lines before them. They are proposed in the background, by one goroutine for each thread.
 func (s *stream) propose(g *group) {
 	if !slices.ContainsFunc(g.lines, needsReview) {
 		s.proposeTogether(g.lines)

@@ -19,8 +19,8 @@ import (
 // hash of it. If some of the leases are its own, the host renews them and claims again. Otherwise it repeats the claim with
 // the hash as ?confirmed, which allows the takeover.
 //
-// The leader reserves the runs that it has picked for a moment. So the repeated claim gets the same ones, apart from those
-// that were renewed.
+// The leader keeps the runs that it has picked reserved for a short time. So the repeated claim gets the same ones, apart from
+// those that were renewed.
 
 // expiredLease is a lease that a claim is about to take over.
 type expiredLease struct {
@@ -35,16 +35,17 @@ type confirmationRequest struct {
 }
 
 // needsConfirmation reports whether the host must see these picks before it gets them, and returns what to send to it.
-func (r *claimRequest) needsConfirmation(expired []event.Pick) (u confirmationRequest, needed bool) {
+func (r *claimRequest) needsConfirmation(expired []event.Pick) (toConfirm confirmationRequest, needed bool) {
+	// Without ?confirmed, the host does not want to be asked. A host that does begins with ?confirmed=none.
 	if r.confirmed == "" || len(expired) == 0 {
-		return u, false
+		return toConfirm, false
 	}
 	byRun := func(a, b event.Pick) int { return strings.Compare(string(a.Run), string(b.Run)) }
 	hash := sha256.New()
 	for _, p := range slices.SortedFunc(slices.Values(expired), byRun) {
-		u.Expired = append(u.Expired, expiredLease{p.Run, p.Epoch})
+		toConfirm.Expired = append(toConfirm.Expired, expiredLease{p.Run, p.Epoch})
 		fmt.Fprintf(hash, "%q%d", p.Run, p.Epoch)
 	}
-	u.Confirmation = hex.EncodeToString(hash.Sum(nil)[:16])
-	return u, u.Confirmation != r.confirmed
+	toConfirm.Confirmation = hex.EncodeToString(hash.Sum(nil)[:16])
+	return toConfirm, toConfirm.Confirmation != r.confirmed
 }

@@ -22,8 +22,8 @@ func IsConditional(r *http.Request) bool {
 // maxETags limits the ETags in a header.
 const maxETags = 64
 
-// ReadCondition reads the three headers. The caller adds the run or stream. version reads an ETag without its quotes.
-// It is nil for an object that has no ETag.
+// ReadCondition reads the three headers. The result does not say which run or stream it is about: the caller must set that.
+// The function version parses an ETag without its quotes. It is nil for an object that has no ETag.
 func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion, bool)) (event.Condition, error) {
 	tail, err := NumberHeader(h, "Expected-Offset")
 	c := event.Condition{Tail: (*event.Offset)(tail), Exists: h["If-Match"] != nil}
@@ -66,7 +66,8 @@ func readVersions(h http.Header, name string, version func(string) (event.Stream
 	return versions, list == "*" || versions != nil, nil
 }
 
-// RefuseCondition is for a write that has no run or stream to compare. It accepts If-Match: *, and ignores If-None-Match.
+// RefuseCondition is for a write that has no run or stream to compare. It returns an error for a condition that cannot be
+// checked there: Expected-Offset, or If-Match with ETags. It accepts If-Match: *, and ignores If-None-Match.
 func RefuseCondition(r *http.Request) error {
 	if !IsConditional(r) {
 		return nil

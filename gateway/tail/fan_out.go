@@ -32,7 +32,7 @@ type receiver struct {
 	of     *fanOut
 	index  int // in fanOut.receivers
 	watch  flow.Watch
-	direct *flow.Direct
+	direct *flow.Direct // writes to the reader's connection without waiting
 	wake   chan struct{}
 
 	mu    sync.Mutex
@@ -79,6 +79,7 @@ func (d *fanOut) remove(r *receiver) {
 
 // run delivers until ctx is done.
 func (d *fanOut) run(ctx context.Context, watch flow.Watch, reader Reader, live *flow.Live) {
+	// idle is the heartbeat that keeps an idle connection open. It is nil if the format of the response has none.
 	var idle []byte
 	if text := d.buffer.frame.idle; text != "" {
 		idle = flow.AppendChunk(nil, []byte(text))
@@ -152,34 +153,34 @@ type update struct {
 }
 
 // deliver writes to a waiting receiver what is new for it. It returns true if there is more.
-func (d *round) deliver(ctx context.Context, r *receiver) (more bool) {
-	n := d.last
-	if n == nil || n.from != r.from {
-		n = d.read(ctx, r.from)
+func (rd *round) deliver(ctx context.Context, r *receiver) (more bool) {
+	next := rd.last
+	if next == nil || next.from != r.from {
+		next = rd.read(ctx, r.from)
 	}
-	if n.end > n.from {
-		d.last = n
-		d.events += int(n.end - n.from)
-		r.write(n.chunk, n.end)
+	if next.end > next.from {
+		rd.last = next
+		rd.events += int(next.end - next.from)
+		r.write(next.chunk, next.end)
 	}
-	if n.needsTail {
+	if next.needsTail {
 		r.signal()
 	}
-	return n.more
+	return next.more
 }
 
-func (d *round) read(ctx context.Context, from event.Offset) *update {
-	s, err := d.buffer.upTo(ctx, d.reader, d.version, from)
+func (rd *round) read(ctx context.Context, from event.Offset) *update {
+	s, err := rd.buffer.upTo(ctx, rd.reader, rd.version, from)
 	// The shared buffer cannot serve this offset, for example because the next event is large. The tail reads by itself.
 	if s == nil || err != nil {
 		return &update{from: from, end: from, needsTail: true} // the tail also finds the error
 	}
-	n := &update{from: from, end: s.end(), more: s.end() < s.tail}
-	n.needsTail = s.ended && !n.more // the run has ended, so the tail must end the response
-	if n.end > from {
-		n.chunk = flow.AppendChunk(nil, s.after(from))
+	next := &update{from: from, end: s.end(), more: s.end() < s.tail}
+	next.needsTail = s.ended && !next.more // the run has ended, so the tail must end the response
+	if next.end > from {
+		next.chunk = flow.AppendChunk(nil, s.after(from))
 	}
-	return n
+	return next
 }
 
 // write writes a chunk to a waiting receiver, which then is at the offset end. The caller holds mu.
@@ -243,20 +244,20 @@ func (r *receiver) Close() {
 func (api *API) Waiting(run event.RunID) (atEnd, receiving int) {
 	api.buffers.mu.Lock()
 	defer api.buffers.mu.Unlock()
-	for key, n := range api.buffers.all {
+	for key, buffer := range api.buffers.all {
 		if key.run != run {
 			continue
 		}
-		atEnd += int(n.tails.Load())
-		n.fanOut.mu.Lock()
-		for _, r := range n.fanOut.receivers {
+		atEnd += int(buffer.tails.Load())
+		buffer.fanOut.mu.Lock()
+		for _, r := range buffer.fanOut.receivers {
 			r.mu.Lock()
 			if r.waits {
 				receiving++
 			}
 			r.mu.Unlock()
 		}
-		n.fanOut.mu.Unlock()
+		buffer.fanOut.mu.Unlock()
 	}
 	return atEnd, receiving
 }

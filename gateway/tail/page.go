@@ -20,6 +20,7 @@ const maxPageBytes = 4 << 20
 // page responds with one JSON page. If there is no event yet, it waits for one, at most for the given time.
 func (api *API) page(c *gin.Context, sel selection, wait time.Duration) error {
 	ctx := c.Request.Context()
+	// Wait until this node's state is as fresh as the request demands.
 	if err := api.State.Settle(ctx, sel.run, sel.fresh); err != nil {
 		return err
 	}
@@ -28,6 +29,7 @@ func (api *API) page(c *gin.Context, sel selection, wait time.Duration) error {
 		first, err = api.Reader.Records(ctx, sel.run, sel.from, min(sel.limit, flow.ChunkRecords), flow.ChunkBytes)
 		return err
 	}
+	// If the run or the offset is not found, this node may be behind. Prove then catches up with the leader, and reads again.
 	if err := api.State.Prove(ctx, read); err != nil {
 		return err
 	}
@@ -45,6 +47,7 @@ func (api *API) poll(c *gin.Context, id event.RunID, wait time.Duration, page *e
 	watch := api.Reader.Watch(id)
 	defer watch.Close()
 	return api.Live.Poll(c, watch, wait, func() (bool, error) {
+		// An offset beyond the run's tail does not end the poll. The page then has no events, so the poll goes on.
 		if err := read(); err != nil && !errors.Is(err, event.ErrOffsetOutOfRange) {
 			return false, err
 		}
@@ -67,6 +70,7 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 	next, left, size, comma := sel.from, sel.limit, 0, ""
 	for {
 		for i := range p.Records {
+			// p.Records has all events. withoutRecords (?records=false) leaves out only those in which a host stores its steps.
 			if r := &p.Records[i]; !sel.withoutRecords || !event.IsStepRecord(r.Raw) {
 				before := len(*buf)
 				*buf = beginEnvelope(append(*buf, comma...), r)
@@ -89,6 +93,7 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 		*buf = (*buf)[:0]
 		var err error
 		if p, err = api.Reader.Records(ctx, sel.run, next, min(left, flow.ChunkRecords), flow.ChunkBytes); err != nil {
+			// Log the error, unless the request has ended, or the cause is an archive that cannot be read.
 			if ctx.Err() == nil && !response.IsArchive(err) {
 				api.Logger.Error("page cut off", "run", sel.run, "offset", next, "error", err)
 			}

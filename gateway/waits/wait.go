@@ -52,6 +52,7 @@ func (api *API) wait(c *gin.Context) error {
 	return nil
 }
 
+// keysOf reads the field calls. A call starts a child run, and its key is the name that the host has given to it.
 func keysOf(o *request.Object) (keys []string) {
 	for _, key := range gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of keys")).Array() {
 		if key.Type != gjson.String {
@@ -70,7 +71,7 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 	ctx := c.Request.Context()
 	run, err := api.freshHeldRun(ctx, h)
 	if err == nil && len(keys) > 0 {
-		err = mayCall(ctx, &run)
+		err = mayCall(ctx, &run) // children belong to the thread, so the host must be allowed to write to that
 	}
 	if err != nil {
 		return err
@@ -93,6 +94,7 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 		return err
 	}
 	return api.respond(c, func(ctx context.Context) ([]byte, error) {
+		// describe reads the state of the calls again, so onlyEnded checks once more that they have ended.
 		calls, err := api.describe(ctx, run.ThreadID, ended)
 		if err != nil {
 			return nil, err

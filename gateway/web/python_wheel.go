@@ -110,6 +110,7 @@ type wheelWriter struct {
 func (w *wheelWriter) add(name string, content []byte) error {
 	sum := sha256.Sum256(content)
 	w.record = fmt.Appendf(w.record, "%s,sha256=%s,%d\n", name, base64.RawURLEncoding.EncodeToString(sum[:]), len(content))
+	// The date is fixed, so that the bytes are always the same. It is the one that the npm package uses.
 	header := &zip.FileHeader{Name: name, Method: zip.Deflate, Modified: npmFileDate}
 	header.SetMode(0o644)
 	file, err := w.archive.CreateHeader(header)
@@ -120,22 +121,23 @@ func (w *wheelWriter) add(name string, content []byte) error {
 	return err
 }
 
-// finish writes the files that describe the wheel, and ends the archive.
-func (w *wheelWriter) finish(info string, metadata []byte) error {
+// finish writes the files that describe the wheel into infoFolder (see [wheelInfo]), and ends the archive.
+func (w *wheelWriter) finish(infoFolder string, metadata []byte) error {
 	license, err := python.Package.ReadFile("LICENSE")
 	if err != nil {
 		return err
 	}
-	if err := w.add(info+"licenses/LICENSE", license); err != nil {
+	if err := w.add(infoFolder+"licenses/LICENSE", license); err != nil {
 		return err
 	}
-	if err := w.add(info+"METADATA", metadata); err != nil {
+	if err := w.add(infoFolder+"METADATA", metadata); err != nil {
 		return err
 	}
-	if err := w.add(info+"WHEEL", []byte(wheelFormat)); err != nil {
+	if err := w.add(infoFolder+"WHEEL", []byte(wheelFormat)); err != nil {
 		return err
 	}
-	if err := w.add(info+"RECORD", fmt.Appendf(nil, "%s%sRECORD,,\n", w.record, info)); err != nil {
+	// RECORD also lists itself, with an empty hash and size.
+	if err := w.add(infoFolder+"RECORD", fmt.Appendf(nil, "%s%sRECORD,,\n", w.record, infoFolder)); err != nil {
 		return err
 	}
 	return w.archive.Close()

@@ -12,7 +12,8 @@ var (
 	numbered = regexp.MustCompile(`^v?\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`)
 	// candidate matches a prerelease such as alpha1, beta.2 or rc.1. Its groups are PEP 440's letters (a, b, rc) and the number.
 	candidate = regexp.MustCompile(`^(a|b|rc)(?:lpha|eta)?\.?(\d+)$`)
-	// untagged matches an optional prerelease, and the time and hash of a later commit.
+	// untagged matches what follows the three numbers in Go's pseudo-version of a commit without a tag, such as rc.1.0.TIME-HASH
+	// or 0.TIME-HASH. Its groups are the prerelease before the commit (or nothing), the time and the hash.
 	untagged = regexp.MustCompile(`^(?:(.+)\.)?0\.(\d+)-([0-9a-f]+)$`)
 	word     = regexp.MustCompile(`[0-9A-Za-z]+`)
 )
@@ -27,6 +28,7 @@ func NPM(version string) string {
 
 // Python returns a version in the normal form of PEP 440. A prerelease stays one.
 func Python(version string) string {
+	// PEP 440 calls the part before the "+" the public version, and the part after it the local version.
 	public, local, _ := strings.Cut(NPM(version), "+")
 	public, pre, _ := strings.Cut(public, "-")
 	switch commit := untagged.FindStringSubmatch(pre); {

@@ -13,11 +13,11 @@ type Part string
 // The parts. The values are persisted.
 const (
 	None  Part = ""
-	State Part = "state" // with the snapshots, which say what the state must include
-	Log   Part = "log"   // and the state, which must not end before the log begins
+	State Part = "state" // the state, and the snapshots, which say what it must include
+	Log   Part = "log"   // the log, and also the state, because it must not end before the log begins
 )
 
-// An error about damage wraps one of these. [Condemn] then knows which part must not be used again.
+// An error about damage wraps one of these. [Condemn], which marks a part as damaged, then knows which one is unusable.
 var (
 	// ErrLog means that the log cannot be read, or ends before entries that this node has acknowledged.
 	ErrLog = errors.New("the log is damaged")
@@ -50,5 +50,6 @@ func partOf(err error) Part {
 // open files or permissions. If a read or write failed for such a reason, the data are not damaged.
 func OfMachine(err error) bool {
 	var errno syscall.Errno
+	// An I/O error (EIO) and a missing file (ENOENT) are the exceptions: they can mean that data are lost.
 	return errors.As(err, &errno) && errno != syscall.EIO && errno != syscall.ENOENT
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// sink takes the samples of Raft, and leaves its counters and gauges to the library's sink. Raft makes some dozen
-// samples for each entry, and the library's sink builds a name and copies its summary for each of them. The summaries
-// here have the same names, labels and quantiles.
+// sink turns the samples of Raft, such as durations, into Prometheus summaries. It leaves counters and gauges to the embedded
+// sink, which is that of the library go-metrics. That one could take the samples, too, but it is too slow: Raft makes some dozen
+// for each entry, and it builds a name and copies its summary for each of them. The summaries here have the same names, labels
+// and quantiles as the library's.
 type sink struct {
 	collectingSink
 

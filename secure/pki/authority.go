@@ -16,7 +16,7 @@ import (
 	"github.com/runlog/runlog/secure"
 )
 
-// authority is a CA. It has no key if it signs nothing any more.
+// authority is a certificate authority (CA) that signs the certificates of nodes. It has no key if it signs nothing any more.
 type authority struct {
 	cert *x509.Certificate
 	key  crypto.Signer
@@ -56,7 +56,7 @@ func newAuthority(now time.Time) (*authority, error) {
 type authorities []*authority
 
 // replace does the next one of the three steps in which a new CA replaces the old one, and returns its number. Step 1 adds
-// the new CA, step 2 lets it sign, and step 3 removes the old CA.
+// the new CA, step 2 lets it sign, and step 3 removes the old CA. So all nodes can trust the new CA before one of them uses it.
 func (list authorities) replace(now time.Time) (authorities, int, error) {
 	switch list.step() {
 	// No replacement has begun. The old CA stays first, and so still signs.
@@ -125,7 +125,7 @@ func decodeAuthorities(file []byte) (authorities, error) {
 	for i, c := range certs {
 		list[i] = &authority{cert: c}
 	}
-	rest := secure.Text(file)
+	rest := secure.Text(file) // as UTF-8 without a byte-order mark, which an editor can have added
 	for {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
@@ -138,6 +138,7 @@ func decodeAuthorities(file []byte) (authorities, error) {
 			return nil, err
 		}
 	}
+	// If the file has no readable key, this error names the cause, such as a passphrase.
 	if err := secure.CheckKeyFile(secure.Text(file)); err != nil {
 		return nil, err
 	}

@@ -21,8 +21,9 @@ type LeaseReader struct {
 // NewLeaseReader returns a reader of the leases and locks in s.
 func NewLeaseReader(s *state.State, w *state.Watches) LeaseReader { return LeaseReader{s, w} }
 
-// Leases returns the settings of agents if there are any, all locks, and all open runs for which the lessor may have to act. If
-// a run's head cannot be read, it is reported in unreadable and does not affect the others.
+// Leases returns all that a new lessor must know, as one list of views. If agents have settings, such as a pause, the first view
+// has those and no lease. Then come all locks, and all open runs for which the lessor may have to act. If a run's head cannot be
+// read, it is reported in unreadable and does not affect the others.
 //
 // There can be many runs, so the results are not all from the same moment. Changes in the meantime are also reported to
 // fsm.Machine.OnLease.
@@ -53,6 +54,7 @@ func (rd *LeaseReader) Leases() (views []event.LeaseView, unreadable []error) {
 
 // leaseOf returns the lease of an open run. If the run has ended, it returns the zero view.
 func (rd *LeaseReader) leaseOf(o *stored.OpenRun) (v event.LeaseView, err error) {
+	// Lookup calls the function under the state's read lock. It calls it again if data must first be loaded from the disk.
 	err = rd.state.Lookup(func() error {
 		if o.Gone {
 			return nil

@@ -27,10 +27,12 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 			return refuse(refusal), nil
 		}
 	}
-	// A patch that changes nothing is not written, so the change feed does not report it.
+	// A patch that changes nothing is not written, so the change feed does not report it. Below this level of the cluster, it
+	// is written, because nodes of older versions do that, and all nodes must have the same state.
 	if tx.level >= event.LevelChanges && sameMetadata(r.Metadata, merged) && (c.Retain == nil || sameRetention(r.RetainMs, c.Retain.Ms)) {
 		return event.Result{Run: r.View()}, nil
 	}
+	// If the run is in the archive, the SQL tables there still have the old metadata. Mark them as outdated.
 	if !bytes.Equal(merged, r.Metadata) {
 		if err := archivedRunPatched(tx, r); err != nil {
 			return event.Result{}, err
@@ -66,6 +68,7 @@ func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
 	// Estimate what the metadata and its entries in the index of labels add to the next flush.
 	tx.changes.Grow(len(merged))
 	tx.changes.GrowByLabels(merged)
+	// Add the change to the state hash.
 	tx.effects.WriteString(string(c.Thread))
 	tx.effects.Write(merged)
 	if !sameMetadata([]byte(head.Metadata), merged) {

@@ -13,8 +13,8 @@ import (
 // run to purge.
 func setRetention(tx *transaction, c *event.SetRetention) event.Result {
 	mt := &tx.changes.Meta
-	// ForgetAfterMs is how long the id of a deleted run stays in use. Older tombstones have no time of deletion, so their time
-	// counts from when this setting is switched on.
+	// A deleted run leaves a tombstone, which keeps its id in use for ForgetAfterMs. Tombstones that older versions have written
+	// lack the time of the deletion. For them, the period begins at Forgetting.Since, when this setting is switched on.
 	if c.ForgetAfterMs != nil {
 		if mt.Retention.ForgetAfterMs == nil {
 			mt.Forgetting.Since = tx.now
@@ -90,12 +90,13 @@ func cancelUnprovable(tx *transaction, thread event.ThreadID, interrupts []*stor
 	if err != nil {
 		return err
 	}
-	for _, q := range interrupts {
-		i := *q
-		i.Status, i.Answerer = event.InterruptCancelled, ""
-		setInterrupt(tx, t, thread, all, i)
-		interrupted, err := tx.state.RunOf(i.AskedBy)
-		// The interrupted run is a child. End its call, because its caller must not wait for a decision that cannot come.
+	for _, pending := range interrupts {
+		cancelled := *pending
+		cancelled.Status, cancelled.Answerer = event.InterruptCancelled, ""
+		setInterrupt(tx, t, thread, all, cancelled)
+		interrupted, err := tx.state.RunOf(cancelled.AskedBy)
+		// Asks says that the interrupted run is a child with pending interrupts. End its call, because its caller must not wait
+		// for a decision that cannot come.
 		if err == nil && interrupted.Asks() {
 			err = closeInterrupts(tx, interrupted, event.StopCaller)
 		}

@@ -19,7 +19,7 @@ import (
 // the summaries of threads (their sums), and erases deleted runs from the index.
 type Indexer struct {
 	finder   *Finder
-	throttle *throttle
+	throttle *throttle // limits the CPU time of the rounds
 
 	writing   chan struct{} // has an element while slots are rebuilt
 	nextStrip time.Time
@@ -63,6 +63,7 @@ func (x *Indexer) Close() {
 
 // Round updates the index once. Only one round can run at a time.
 func (x *Indexer) Round(ctx context.Context) error {
+	// p is the round's pace: the work calls it between its steps, and it rests when the round has used its share of the CPU.
 	p := x.throttle.begin()
 	defer p.end()
 	for _, work := range []func(context.Context, *pace) error{x.update, x.merge, x.strip} {
@@ -87,6 +88,7 @@ func (x *Indexer) exclusively(ctx context.Context, f func() error) error {
 // update checks the slots that have changed, the oldest first. It does not follow the runs that are created meanwhile.
 func (x *Indexer) update(ctx context.Context, p *pace) error {
 	dir := x.finder.index
+	// Slots are ranges of the internal ids of runs (SIDs). after is the last id that this round has handled.
 	for after, more := (event.SID{}), true; more && after != index.End; {
 		if x.finder.settings.SpareDisk != nil && x.finder.settings.SpareDisk() < 2*fullCatalogBytes {
 			return nil // the index must not fill the disk. The node warns about its disk elsewhere
@@ -125,7 +127,8 @@ func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
 	return x.finder.sums.store(ctx, x.finder.state.Tasks)
 }
 
-// merge joins neighbouring slots while the older one has at most twice as many runs. So a run is copied only a few times.
+// merge joins two neighbouring slots if the older one has at most twice as many runs as the newer one, and repeats that. So old
+// slots grow geometrically, and a run is copied only a few times.
 func (x *Indexer) merge(ctx context.Context, p *pace) error {
 	dir := x.finder.index
 	for i := 0; i+2 < len(dir.Slots()); i++ { // the last slot stays without a catalog
@@ -173,7 +176,8 @@ func (x *Indexer) strip(ctx context.Context, p *pace) error {
 		if excess <= 0 {
 			return nil
 		}
-		// Skip a slot that is known to have no words left, and all slots after too many lookups without a find.
+		// Skip a slot that is known to have no words left, and all slots after too many lookups without a find. known is the
+		// result of the last check of the slot's rows, and listed counts the runs whose words its catalog has.
 		if known := slot.Notes.rowValidity.Load(); known != nil && known.listed == 0 || lookups >= fruitlessLookups {
 			continue
 		}
@@ -197,8 +201,9 @@ func (x *Indexer) strip(ctx context.Context, p *pace) error {
 func (r *rebuild) archivedWithWords(slot *indexSlot, lookups *int) (map[stored.StreamID]bool, error) {
 	cat, archived := r.catalogOf(slot), make(map[stored.StreamID]bool)
 	for i := 0; cat != nil && i < cat.Len(); i++ {
-		if row := cat.Row(i); row.Listing == index.Listed {
+		if row := cat.Row(i); row.Listing == index.Listed { // the catalog has the run's words
 			*lookups++
+			// pointer says where the run is in the archive. It is nil unless the archive has the only copy of the events.
 			pointer, err := pointerWithoutCopy(r.finder.state, &foundRun{sid: stored.StreamID(row.SID)})
 			if err != nil {
 				return nil, err

@@ -10,8 +10,10 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The summaries of runs and threads, which lists show: a title and sums. The stored summary of a thread's first ended
-// runs is called its sum.
+// Lists show a summary of each run and thread: a title, and the totals of tool calls and tokens. This file computes them.
+//
+// A thread's summary adds up those of its runs. Ended runs no longer change, so the node stores the result for the thread's
+// first runs, up to the first open one. That stored result is called the thread's sum. A request adds only the later runs.
 
 // RunSummary returns the summary of a run. It is empty if the run does not exist. It never reads from the archive.
 func (f *Finder) RunSummary(ctx context.Context, id event.RunID) (event.Summary, error) {
@@ -41,60 +43,62 @@ func (sc *scan) threadSummary(ctx context.Context, id event.ThreadID) (projectio
 
 // sumThread is threadSummary, and also extends the thread's sum by the runs that have ended. If fromStart is true, it ignores the
 // stored sum, and begins with the thread's first run.
-func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, fromStart bool) (sum projection.ThreadSummary, err error) {
+func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, fromStart bool) (summary projection.ThreadSummary, err error) {
 	f := sc.finder
 	head, err := threadHead(f.state, id)
 	if err != nil {
-		return sum, err
+		return summary, err
 	}
-	ended, err := f.sums.get(id, &head)
+	sum, err := f.sums.get(id, &head)
 	if fromStart {
 		// An empty sum. It records the thread's count of deleted runs, because a later deletion makes it invalid.
-		ended = stored.ThreadSum{Deleted: head.Losses()}
+		sum = stored.ThreadSum{Deleted: head.Losses()}
 	}
 	// head.Live is the number of the thread's runs. If the sum has all of them, nothing is left to add.
-	if sum = ended.Summary; err != nil || ended.Runs == head.Live {
-		return sum, err
+	if summary = sum.Summary; err != nil || sum.Runs == head.Live {
+		return summary, err
 	}
 	allEnded := true
-	for r, err := range read.ListRuns(ctx, f.state, event.RunQuery{ThreadID: id, Ascending: true}, ended.Last, nil) {
+	for r, err := range read.ListRuns(ctx, f.state, event.RunQuery{ThreadID: id, Ascending: true}, sum.Last, nil) {
 		if err == nil {
-			sum, err = sc.withRun(ctx, sum, r)
+			summary, err = sc.withRun(ctx, summary, r)
 		}
 		if err != nil {
-			return sum, err
+			return summary, err
 		}
 		// The sum takes only the runs before the first open one, because these no longer change.
 		if allEnded = allEnded && r.Ended(); allEnded {
-			ended.Summary, ended.Runs, ended.Last = sum, ended.Runs+1, r.SID
-			f.sums.put(id, ended) // at once, so that the next request continues here if this one is cancelled
+			sum.Summary, sum.Runs, sum.Last = summary, sum.Runs+1, r.SID
+			f.sums.put(id, sum) // at once, so that the next request continues here if this one is cancelled
 		}
 	}
-	return sum, nil
+	return summary, nil
 }
 
 // withRun adds a run to the summary of its thread.
-func (sc *scan) withRun(ctx context.Context, sum projection.ThreadSummary, r read.ListedRun) (projection.ThreadSummary, error) {
+func (sc *scan) withRun(ctx context.Context, summary projection.ThreadSummary, r read.ListedRun) (projection.ThreadSummary, error) {
 	// The run is queued or was skipped, so it is not a part of the conversation.
 	if r.Dispatch.Unheard() {
-		return sum, nil
+		return summary, nil
 	}
 	read, err := r.Read(sc.finder.state)
 	if err != nil || read == nil {
-		return sum, err
+		return summary, err
 	}
 	defer read.Close()
-	run, err := sc.summaryOf(ctx, read, sum.NeedsTitle())
+	run, err := sc.summaryOf(ctx, read, summary.NeedsTitle())
 	if err != nil {
-		return sum, err
+		return summary, err
 	}
-	return sum.With(run), sc.pace.step(ctx)
+	return summary.With(run), sc.pace.step(ctx) // step rests if the scan has used its share of the CPU
 }
 
-// summaryOf returns the summary of a run. It tries three sources: the run's row in the search index, the pointer that an archived
-// run has in the state, and its events. The row comes first, because an older version can have computed the summary in the
-// pointer. If titles is false, the summary may lack its titles.
+// summaryOf returns the summary of a run. It tries three sources: the run's row in the search index, the pointer that says where
+// an archived run is, and the run's events. The row comes first, because an older version can have computed the summary in the
+// pointer. A summary has two titles: the run's own, and the one that it would give to its thread. If titles is false, the result
+// may lack them.
 func (sc *scan) summaryOf(ctx context.Context, s *state.RunRead, titles bool) (*projection.RunSummary, error) {
+	// r.cat is the file of the index (the catalog) that has the run's row, or nil if there is no such row.
 	if r := sc.found(read.ListedRun{Run: s.Run}); r.cat != nil {
 		if detail, err := r.cat.Detail(r.row); err == nil {
 			if summary, err := projection.DecodeRunSummary(detail.Summary); err == nil {

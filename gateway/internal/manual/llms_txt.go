@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/docs"
 )
 
+// /llms.txt is a site's table of contents for coding agents, in Markdown. This file builds it from the pages of the manual.
+
 // allPages has the pages of the manual, in the order in which a new user needs them.
 var allPages = sync.OnceValues(func() (pages []page, err error) {
 	names := []string{"README.md", "js/README.md", "python/README.md"}
@@ -25,7 +27,7 @@ var allPages = sync.OnceValues(func() (pages []page, err error) {
 		if err != nil {
 			return nil, err
 		}
-		p, _ := parse(file, source)
+		p, _ := parse(file, source) // the syntax tree is not needed
 		pages = append(pages, p)
 	}
 	return pages, nil

@@ -2,7 +2,8 @@ package names
 
 import "strings"
 
-// This file lists the query parameters and the body fields of each route.
+// This file lists the query parameters and the body fields of each route, so that a node can report or reject unknown names in a
+// request, such as typos. [Route] explains the other fields of an entry. FreeBody and FreeQuery turn the check off.
 
 // Of returns the names of a route. The path is in Gin's form.
 func Of(method, path string) *Route {
@@ -19,7 +20,7 @@ func OfSubscription(method, action string) *Route {
 // words splits lists of names at their spaces.
 func words(lists ...string) []string { return strings.Fields(strings.Join(lists, " ")) }
 
-// Names that several routes share.
+// Names that several routes share. fresh and freshRun are the parameters that say how up to date a read must be.
 const (
 	fresh         = "minToken consistency"
 	freshRun      = "minOffset " + fresh

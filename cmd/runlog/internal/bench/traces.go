@@ -17,8 +17,8 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 )
 
-// tracesCmd puts the load of [sustainedCmd] on two new clusters, one after the other. The second one exports its runs to a
-// collector that only counts bytes.
+// tracesCmd measures what the export of OpenTelemetry traces costs. It puts the load of [sustainedCmd] on two new clusters, one
+// after the other. The second one exports its runs as traces, to a collector that only counts bytes.
 type tracesCmd struct{ sustainedCmd }
 
 // tracesPoint is the JSON of the measurement.
@@ -39,7 +39,7 @@ func (c *tracesCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	var received atomic.Int64
 	collector := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		n, _ := io.Copy(io.Discard, r.Body) // the node repeats a request that breaks off
+		n, _ := io.Copy(io.Discard, r.Body) // an error needs no handling, because the node then repeats the request
 		received.Add(n)
 	})}
 	var serving sync.WaitGroup

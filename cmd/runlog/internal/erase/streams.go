@@ -14,19 +14,23 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Plain streams can have a user's content too, above all the chats that TanStack AI stores (tanstack.go). This file finds and
-// deletes them, and reports those that stay.
+// An erasure ([Job]) deletes the data whose ids begin with a prefix, such as those of one user. Beside runs and threads, the
+// cluster has plain streams: streams of the Durable Streams protocol that belong to no run. They can have a user's content too,
+// above all the chats that TanStack AI stores. This file finds and deletes them, and reports those that stay.
+//
+// The name of a stream of TanStack AI has three parts: a store, a kind and an id (see tanstack.go). For example,
+// "acme:tanstack:messages:chat-42" has the messages of the chat "chat-42" in the store "acme:".
 
 // streamList sorts the plain streams that concern a job by what happens to them.
 type streamList struct {
 	selected []event.StreamName             // to delete
-	owners   []string                       // for each of them, the name or the thread that has the prefix
+	owners   []string                       // for each of them, the stream name or thread id that matched the prefix
 	pointers map[storeName]event.StreamName // small streams that name the thread of an interrupt or a run; see [Job.deletePointers]
 
 	// The following stay.
-	forked    []event.StreamName            // they are deleted, but forks read them
-	plain     []event.StreamName            // they have the prefix, but are not TanStack's
-	namesakes map[string][]event.StreamName // by tenant: see [Job.reportNamesakes]
+	forked    []event.StreamName            // they are deleted, but their forks (streams that share their beginning) read them
+	plain     []event.StreamName            // only their names match the prefix, and --streams was not given
+	namesakes map[string][]event.StreamName // by tenant: chats that match only without it. See [Job.reportNamesakes]
 	metadata  uint64                        // the number of TanStack's values that can be about the selected threads
 
 	unknown bool // no node can list streams
@@ -58,15 +62,15 @@ func (j *Job) listStreamsAt(ctx context.Context, node *client.Client) (*streamLi
 	return l, nil
 }
 
-// add decides what becomes of a stream. all is [Job.Streams]. A stream that gets an owner belongs to the data to delete. s.Gone
-// means that the stream is deleted already, but forks still read it.
-func (l *streamList) add(s client.ListedStream, prefix string, all bool) {
+// add decides what becomes of a stream. deletePlain says that the user has given --streams. A stream that gets an owner belongs
+// to the data to delete. s.Gone means that the stream is deleted already, but forks still read it.
+func (l *streamList) add(s client.ListedStream, prefix string, deletePlain bool) {
 	has := func(id string) bool { return strings.HasPrefix(id, prefix) }
 	// n is the zero value for a stream that TanStack AI has not written.
 	n, owner := parseStoreName(s.Name), ""
 	switch tenant := event.Tenant(n.store); {
 	// The whole store has the prefix. Or the stream's name has it, and the user has given --streams, or the stream is deleted.
-	case has(n.store), has(string(s.Name)) && (all || s.Gone):
+	case has(n.store), has(string(s.Name)) && (deletePlain || s.Gone):
 		owner = string(s.Name)
 	// The stream has the messages or the interrupts of a thread with the prefix.
 	case has(n.thread()):
@@ -103,6 +107,7 @@ func (j *Job) deleteStreams(ctx context.Context, report *Report) (reasons map[ev
 	group.SetLimit(parallelDeletes)
 	for i, name := range l.selected {
 		group.Go(func() error {
+			// If the cluster rejects this deletion for good, go on with the other streams. Any other error stops them all.
 			if results[i] = j.deleteStream(ctx, name, l); isFinal(results[i]) {
 				return nil
 			}
