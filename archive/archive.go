@@ -14,7 +14,8 @@ import (
 var ErrNeeded = errors.New("the cluster has moved runs to its archive, and this node has no archive")
 
 // Archive is the archive as one node sees it. Call [New], open the state machine with [Archive.Packs] and the log with
-// [Archive.Answer], and then call [Archive.Start]. After that, all methods can be called from any goroutine.
+// [Archive.Answer], which serves the requests of other nodes. Then call [Archive.Start]. After that, all methods can be
+// called from any goroutine.
 type Archive struct {
 	node
 	leader  atomic.Pointer[leader] // nil: this node is not the leader
@@ -34,7 +35,7 @@ func New(cfg Config, logger *slog.Logger) *Archive {
 	return a
 }
 
-// Packs returns the source from which the state machine reads archived runs.
+// Packs returns the source from which the state machine reads archived runs. A pack is an object with many ended runs.
 func (a *Archive) Packs() fsm.PackSource { return a.reader }
 
 // Start begins the work in the background. It fails with [ErrNeeded] if the node cannot work without a bucket.
@@ -49,6 +50,7 @@ func (a *Archive) Start(n Node) error {
 		a.running.Go(func() { a.stopAtFirstPack(a.ctx) })
 		return nil
 	}
+	// findFolder checks that this node sees the cluster's folder in its bucket.
 	a.running.Go(func() { a.findFolder(a.ctx) })
 	a.running.Go(func() { a.dropLocalCopies(a.ctx) })
 	a.running.Go(func() { a.reportDamage(a.ctx) })
@@ -58,6 +60,7 @@ func (a *Archive) Start(n Node) error {
 // Close ends the work and all reads of the bucket, and waits for them. Call it before the log is closed, and
 // [Archive.FinishBackup] when the log has stopped.
 func (a *Archive) Close() {
+	// A new leader first tries to become the owner of the folder. Only the owner can upload its last entries.
 	a.awaitClaim()
 	a.stop()
 	a.running.Wait()

@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// In a replay, a host writes a run again from its first event, and only the events that the log lacks are appended.
+//
 // storedRun lets a replay read the events that a run already has, to compare them with the replayed ones. It reads them
 // page by page, and caches one page. It also keeps the run's tail, so it sends no request for an offset beyond that.
 type storedRun struct {
@@ -53,12 +55,12 @@ func (l *storedRun) Record(ctx context.Context, at event.Offset) (event.Record, 
 	if l.page = page.Records; len(l.page) == 0 {
 		return event.Record{}, false, fmt.Errorf("the server did not return event %d of a run with %d events", at, l.run.Tail)
 	}
-	size := 1
+	size := 1 // not 0, because it is a divisor
 	for _, rec := range l.page {
 		size += len(rec.Raw)
 	}
 	// Ask next for as many events of this average size as fit into pageBytes. The limit at most doubles from page to
-	// page, because later events can be larger.
+	// page, because later events can be larger, and never exceeds 5000.
 	l.limit = min(len(l.page)*pageBytes/size+1, 2*len(l.page), 5000)
 	return l.page[0], true, nil
 }

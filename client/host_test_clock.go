@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A test can move the clock of a temporary node forward. Such a move is a skip. Hosts follow it with their own clocks.
+// A temporary node is one that was started for tests. A test can move its clock forward, so that it need not wait for a long
+// sleep. Such a move is a skip. Hosts follow it with their own clocks.
 
 // Skips is what a temporary node tells a host about the time that tests have skipped.
 type Skips struct {

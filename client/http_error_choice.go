@@ -35,6 +35,7 @@ func explainsSilence(err error) bool {
 	return errors.Is(err, event.ErrArchiveUnavailable) || asProxyResponse(err) != nil
 }
 
+// isProblem reports whether an attempt has got an error response.
 func isProblem(err error) bool { return errors.As(err, new(*Problem)) }
 
 // isUnconnected reports whether an attempt has got no connection.
@@ -44,7 +45,8 @@ func isUnconnected(err error) bool {
 }
 
 // withProxy adds to the error of an attempt which HTTP proxy the environment has chosen for server at, because that proxy
-// may be the cause. It adds nothing if the program has its own HTTP client, or if the error is the response of a node.
+// may be the cause. It adds nothing if the error is the response of a node, or if the program has passed an HTTP client
+// (ownTransport is then false: it means the transport of this package).
 func (s *servers) withProxy(at uint32, err error) error {
 	if !s.ownTransport || isProblem(err) && asProxyResponse(err) == nil || errors.As(err, new(event.Refusal)) {
 		return err

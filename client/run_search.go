@@ -40,7 +40,7 @@ func (c *finder) Stats(ctx context.Context, f event.RunFilter) (event.Stats, err
 	return stats, nil
 }
 
-// scanRuns is scan for a request with a filter. It fails if a node could ignore a part of the filter.
+// scanRuns calls [servers.scan] for a request with a filter. It fails if an older node could ignore a part of the filter.
 func (c *finder) scanRuns(ctx context.Context, path string, f event.RunFilter, q url.Values, v any) error {
 	if f.ThreadPrefix != "" {
 		if err := c.RequireLevel(ctx, event.LevelChanges, "the filter threadPrefix"); err != nil {
@@ -69,7 +69,7 @@ func filterQuery(f event.RunFilter) url.Values {
 // scanTimeout limits one attempt to read many runs. It is long because the node may let other scans go first.
 const scanTimeout = 15 * time.Second
 
-// scan is get for a request that reads the events of many runs.
+// scan sends a GET that reads the events of many runs, and decodes the response into v. It differs from get by its timeout.
 func (s *servers) scan(ctx context.Context, path string, q url.Values, v any) error {
 	a, err := s.do(ctx, &call{method: http.MethodGet, path: path, query: q, repeatable: true, timeout: max(s.attempt, scanTimeout)})
 	if err != nil {

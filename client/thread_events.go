@@ -73,7 +73,8 @@ func (r *threadRead) request(ctx context.Context, at uint32) (*http.Request, err
 	return r.s.request(ctx, at, call)
 }
 
-// read yields the records of one connection.
+// read yields the records of one connection, and returns why it has stopped: the whole read is complete (endRun), the
+// connection has failed (endLost), or the caller has left its loop (endStopped).
 func (r *threadRead) read(f *ssereader.Reader) (end, error) {
 	from := r.next
 	for {

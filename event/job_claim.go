@@ -26,10 +26,11 @@ type Claim struct {
 	Key IdempotencyKey
 	// TakeoverMs is the takeover window of runs that have none.
 	TakeoverMs int64
-	// Checked lets the leader acquire new runs for the claim: see [ClaimNewRuns]. It is a log entry at which the host's
-	// credential was valid. With 0, the claim gets only picks.
+	// Checked is the index of a log entry at which the host's credential was valid. If no access key has changed since, the
+	// leader may acquire new runs for the waiting claim itself: see [ClaimNewRuns]. With 0, the claim gets only picks.
 	Checked uint64
-	// Leaves says that Instance takes no more runs. This ends its other claims, and it no longer keeps a wake from being sent.
+	// Leaves says that the host's process (Instance) takes no more runs. This ends its other claims. It then no longer counts
+	// as a live host, which would keep the cluster from sending the webhook that wakes hosts.
 	Leaves bool
 }
 
@@ -56,7 +57,8 @@ func (r Reach) Covers(thread ThreadID, run RunID) bool {
 type Pick struct {
 	Run   RunID
 	Epoch Epoch // before the claim
-	// Company is set if the run's host has died. It counts the equally suspect runs on that host: see [Suspicion.AfterDeath].
+	// Company is set if the run's host has died. It is the number of runs on that host that are as likely as this one to have
+	// caused the death, including this one: see [Suspicion.AfterDeath].
 	Company int
 }
 
@@ -121,7 +123,7 @@ type Claimed struct {
 	Takeovers int `json:"takeovers"`
 	// CallerRunID is set if another run waits for the result of this one.
 	CallerRunID RunID `json:"callerRunId,omitempty"`
-	// CallerStatus is set for a deferred child.
+	// CallerStatus is set for a deferred child, which is a child that starts only when its caller has ended.
 	CallerStatus Status `json:"callerStatus,omitempty"`
 	Limit        Limit  `json:"limit,omitzero"`
 	// RetryOf and FirstRunID are those of the [Run]. CreatedBy is that of the first run.
@@ -144,8 +146,8 @@ func (StartRun) Kind() Kind { return KindStartRun }
 // Offer is what the lessor must know about a run that claims can get.
 type Offer struct {
 	Thread ThreadID
-	// Order is higher for runs that were created later, but a run comes after those that it has called. No two runs have the
-	// same. It is 0 if no claim can get the run.
+	// Order sorts the runs for claims, usually in the order of their creation. But a run that has called children comes directly
+	// after the newest of them. No two runs have the same value. It is 0 if no claim can get the run.
 	Order uint64
 	// Since is the time of the run's last change.
 	Since Time

@@ -16,16 +16,16 @@ const CodeStepsDiverged = "steps_diverged"
 const (
 	// MaxDivergenceBytes is the length of the longest [GiveBack.Message].
 	MaxDivergenceBytes = 1024
-	// maxGiveBackInstances is how many instances a run stores. An earlier one can get the run again.
+	// maxGiveBackInstances is how many instances a run remembers. One that has dropped out of the list can get the run again.
 	maxGiveBackInstances = 128
 	// giveBackWindowMs is how long one host after another can give a run back, before the run fails.
 	giveBackWindowMs = 10 * 60 * 1000
 )
 
-// Instance identifies one process of a host, whatever name it has as a holder. With the zero value, a host does not say it.
+// Instance identifies one process of a host, whatever name it has as a holder. The zero value means that the host has sent no id.
 type Instance [8]byte
 
-// InstanceOf returns the instance with the id that a host has chosen. That can be empty.
+// InstanceOf returns the instance with the id that a host has chosen. The id can be empty.
 func InstanceOf(id string) Instance {
 	if id == "" {
 		return Instance{}
@@ -87,13 +87,13 @@ type GiveBack struct {
 	Message  string // for the RUN_ERROR
 }
 
-// FailGivenBack is the lessor's verdict that no host is left for a run that was given back. The run fails with
+// FailGivenBack is the leader's verdict that no host is left for a run that was given back. The run fails with
 // [CodeStepsDiverged]. Apply refuses it in the same cases as [ExpireRun], and if the run is not ready or its agent is paused.
 type FailGivenBack struct {
 	Run      RunID
 	Epoch    Epoch
 	Tail     Offset
-	MaxBytes uint64 // without the message
+	MaxBytes uint64 // the limit for the events that close the run, not counting the message of the last GiveBack
 }
 
 // Kind returns the command's number.

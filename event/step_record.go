@@ -39,7 +39,7 @@ func IsStepRecord(raw []byte) bool {
 }
 
 // HideStepRecord returns a stored message of a run as readers get it: a step record without its content, and everything
-// else unchanged. The message can be a bare event or a wrapped one; see [Wrap]. raw is not changed.
+// else unchanged. The message is a bare event, or one that [Wrap] has put into {"v":1,"seq":…,"chunk":…}. raw is not changed.
 func HideStepRecord(raw []byte) []byte {
 	if !mayNameStepRecord(raw) {
 		return raw
@@ -113,5 +113,6 @@ func mayNameStepRecord(raw []byte) bool {
 // isText reports whether a JSON value is the string want.
 func isText(value []byte, want string) bool {
 	const longestEscape = len(`\u0000`)
+	// A long value is not decoded. It cannot match if it is longer than two quotes and want with each character escaped.
 	return scan.IsString(value) && len(value) <= 2+longestEscape*len(want) && string(scan.Text(value[1:len(value)-1])) == want
 }

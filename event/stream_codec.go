@@ -7,6 +7,9 @@ import (
 )
 
 // This file has the binary encoding of the commands in stream_command.go, and of their result.
+//
+// In the layouts, "flag [x]" is a byte that says whether x follows. appendOptionalMs and optionalMs write and read any optional
+// int64 without converting it, so they also serve for seconds.
 
 // encode writes: name; content type; TTL in seconds flag [varint]; expires at flag [varint]; closed flag; fork flag
 // [source; of a run flag; generation; at flag [uvarint]; requested flag [uvarint]; sub uvarint]; messages: count uvarint,

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// record has what any host needs to open a session again.
+// record has what any host needs to open a session again. A session is a conversation with an agent of the Agent Client
+// Protocol (ACP), and is stored as a thread.
 //
 // It can contain secrets, and it names commands that the agent starts. So readers of the thread must not get it, and
 // clients must not be able to change it. Its first version is in a step record of the session's first run, <thread>.0,

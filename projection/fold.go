@@ -9,7 +9,7 @@ import (
 // Fold computes a projection. It takes records one after the other, and its current value can be read at any time. Only
 // one goroutine can use a Fold.
 type Fold interface {
-	// Apply processes one record. It never fails: events that the published client would ignore or fail at are ignored.
+	// Apply processes one record. It never fails: events that AG-UI's published client would ignore or fail at are ignored.
 	// Records must come in the order of their offsets. For a thread, the records of several runs follow one another.
 	// Apply keeps no reference to r.Raw, which must be valid JSON, nested at most event.MaxDepth deep. For other input
 	// the result is undefined, but Apply does not panic.
@@ -31,7 +31,7 @@ type Fold interface {
 // Kind is the number of a projection. The numbers are persisted in checkpoints and must stay stable.
 type Kind uint8
 
-// The projections of a run.
+// The projections of a run. The outline has no text: it says when the events were written, for the timeline of the web UI.
 const (
 	KindTranscript Kind = 1
 	KindTools      Kind = 2

@@ -6,21 +6,21 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// transcriptFold computes the messages of a run or a thread. Each event is parsed, gets unique ids, has its chunks expanded, and
-// then changes the messages: see [transcriptFold.reduce].
+// transcriptFold computes the messages of a run or a thread. Each event is parsed, and gets unique ids. A *_CHUNK event is then
+// "expanded": it counts as the START, CONTENT and END events that it stands for. Other events go to [transcriptFold.reduce].
 //
-// Ids and names are JSON strings with their quotes, and a key is the decoded text of an id. [entry.beforeEdit] precedes each change
-// of a message, to clear its cached hash. It accepts nil, and returns its receiver.
+// Ids and names are JSON strings with their quotes, and a key is the decoded text of an id. A message caches its hash, so each
+// change is preceded by [entry.beforeEdit], which clears the hash. It returns its entry, or nil if a lookup has found none.
 type transcriptFold struct {
 	ids    uniqueIDs
 	chunks chunkStreams
-	conv   conversation
-	spans  spans
+	conv   conversation // the messages
+	spans  spans        // the messages, calls and the like that have started and not ended
 	// streaming contains the calls whose arguments are being sent, by key. The value is true if the call was started
 	// again: then the next arguments replace the old ones.
 	streaming map[string]bool
-	summary   newestSummary
-	bytes     int // estimated serialised size
+	summary   newestSummary // the last summary that was written to shorten the conversation
+	bytes     int           // estimated serialised size
 
 	hasSnapshot bool // see [HasSnapshot]
 }
@@ -45,14 +45,14 @@ func (t *transcriptFold) Apply(r event.Record) {
 
 // apply processes an event whose ids are unique.
 func (t *transcriptFold) apply(f *eventFields) {
-	s := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
-	for _, stream := range s.closed {
+	expanded := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range expanded.closed {
 		if stream.kind == streamTool {
 			t.callEnd([]byte(stream.key))
 		}
 	}
-	if s.stream != nil {
-		t.chunk(f, s)
+	if expanded.stream != nil {
+		t.chunk(f, expanded)
 		return
 	}
 	t.spans.apply(f)
@@ -61,17 +61,18 @@ func (t *transcriptFold) apply(f *eventFields) {
 }
 
 // chunk applies the START and CONTENT events that a chunk replaces.
-func (t *transcriptFold) chunk(f *eventFields, s expansion) {
-	stream := s.stream
+func (t *transcriptFold) chunk(f *eventFields, expanded expansion) {
+	stream := expanded.stream
 	switch {
-	case s.start && stream.kind == streamText:
+	case expanded.start && stream.kind == streamText:
+		// The slice removes the quotes of the role.
 		t.textStart(f, stream.id, textRole([]byte(stream.role[1:len(stream.role)-1])), stream.name, stream.subagent)
-	case s.start && stream.kind == streamReasoning:
+	case expanded.start && stream.kind == streamReasoning:
 		t.textStart(f, stream.id, roleReasoning, "", stream.subagent)
-	case s.start:
+	case expanded.start:
 		t.callStart(f, stream.id, stream.name, stream.parent, stream.subagent)
 	}
-	if !s.content {
+	if !expanded.content {
 		return
 	}
 	if stream.kind == streamTool {
@@ -81,7 +82,7 @@ func (t *transcriptFold) chunk(f *eventFields, s expansion) {
 	}
 }
 
-// reduce applies an event that is not a chunk, as defaultApplyEvents of the published client does.
+// reduce applies an event that is not a chunk, as defaultApplyEvents of AG-UI's published client does.
 func (t *transcriptFold) reduce(f *eventFields) {
 	switch f.typ {
 	case event.TypeTextMessageStart:
@@ -193,6 +194,7 @@ func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *en
 	}
 	id = t.conv.freeID(id)
 	m := &message{id: id, role: roleAssistant, hasCalls: true}
+	// freeID leaves an absent id as it is, so another message can have it. Only the first such message gets the subagent.
 	if t.conv.byID[keyOf(id)] == nil {
 		m.subagent = subagent
 	}
@@ -302,6 +304,7 @@ func appendMessages(dst []byte, list []*message) []byte {
 }
 
 // MemoryOf estimates the bytes that a transcript takes in memory. Each message has structures and indexes beside its content.
+// They are taken as ten times the overhead, which is the serialised size of a message without content.
 func MemoryOf(transcript Fold) int {
 	return transcript.Size() + 10*overhead*transcript.(*transcriptFold).conv.len
 }

@@ -5,9 +5,9 @@ import (
 	"strconv"
 )
 
-// conversation is the array of a transcript's messages, as a linked list with indexes. The client's reducer searches its array
-// for "the first message with this id", "the first message that owns this call" and "after the tool messages that follow it".
-// The indexes make these searches unnecessary.
+// conversation is the array of a transcript's messages, as a linked list with indexes. AG-UI's published client ("the client")
+// searches its array for "the first message with this id", "the first message that owns this call" and "after the tool messages
+// that follow it". The indexes make these searches unnecessary. Their keys come from keyOf, which decodes an id's JSON string.
 type conversation struct {
 	head, tail    *entry
 	len           int
@@ -16,8 +16,9 @@ type conversation struct {
 	hasDuplicates bool               // two messages or two calls have the same id, so the indexes do not have everything
 }
 
-// entry is an element of the array. In a [KindLevel15Transcript], two entries can have the same message: a MESSAGES_SNAPSHOT
-// puts one message at each position where its id was. The client then changes both at once.
+// entry is an element of the array. In the transcripts of older runs ([KindLevel15Transcript]), two entries can share one
+// message. There, as in the client, a MESSAGES_SNAPSHOT puts one message at each position where its id was. A later change
+// then shows at all these positions.
 type entry struct {
 	msg        *message
 	prev, next *entry
@@ -49,9 +50,9 @@ func (c *conversation) reset() {
 // resolveID returns the first of id, id--m2, id--m3 … that is free, or for whose message same is true. In the second case it also
 // returns the entry. Ids are JSON strings, and an absent id stays absent.
 //
-// It is needed because [uniqueIDs], which gives the events their ids, does not see the messages. For example, a snapshot removes the
-// text m1, and m1 later comes back as reasoning. uniqueIDs can then give an event the id m1, although another message has it now.
-// The tool history and live events keep the original id, so a connected client then has two messages with it.
+// The events have got unique ids from [uniqueIDs] already. But that sees only events, not this list, so it can give out an id
+// that a message here has. This can happen if a snapshot removes the text m1, and m1 later comes back as reasoning. The suffix is
+// added only in the transcript. The tool history and live events keep the id, so a connected client has two messages with it.
 func (c *conversation) resolveID(id string, same func(*message) bool) (string, *entry) {
 	if id == "" {
 		return "", nil
@@ -169,7 +170,8 @@ func (c *conversation) addCall(e *entry, cl *call) {
 // remove removes e's message, which must be neither a result nor an activity, and must have no calls. It returns the
 // size of what it has removed.
 func (c *conversation) remove(e *entry) (bytes int) {
-	// Build the list again if the entry is the head, if another message can have its id, or if it separates two result sequences.
+	// The code below only unlinks an entry from its predecessor. Build the whole list again if there is no predecessor, if
+	// another message can have the id, or if the entry separates two result sequences.
 	if c.hasDuplicates || e.prev == nil || e.prev.sequence != nil && e.next != nil && e.next.sequence != nil {
 		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two result sequences become one
 	}

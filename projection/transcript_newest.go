@@ -18,7 +18,8 @@ func AppendNewest(dst []byte, transcript Fold, n int) ([]byte, int) {
 	return appendMessages(dst, all[omitted:]), omitted
 }
 
-// RunsOfNewest returns the run that has brought each message of [AppendNewest]. It is empty if that is not known.
+// RunsOfNewest returns, for each message of [AppendNewest], the run that has brought it. An id is empty if that is not known.
+// The first fold of branch must be the transcript.
 func RunsOfNewest(branch *ThreadFold, n int) []event.RunID {
 	byNumber := make(map[uint64]event.RunID, len(branch.Runs))
 	for _, r := range branch.Runs {
@@ -65,6 +66,7 @@ func firstCharBytes(body []byte) int {
 	}
 	next := body[escapeBytes:]
 	nextIsEscape := len(next) >= escapeBytes && next[0] == '\\' && next[1] == 'u'
+	// The first half of a pair is \ud800 to \udbff, and the second half \udc00 to \udfff.
 	if nextIsEscape && isSurrogate(body, "89ab") && isSurrogate(next, "cdef") {
 		return 2 * escapeBytes
 	}

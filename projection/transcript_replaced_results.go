@@ -15,7 +15,8 @@ func (m *message) isUnsuccessful() bool {
 	return m.role == roleTool && slices.ContainsFunc(failureMarks, m.meta.isTrue)
 }
 
-// runOf returns the number of the run that added a message. It is 0 for the input of the first run.
+// runOf returns the number of the run that added a message, counted from 1. A run's input counts as older than the run, so the
+// input of the first run has 0. The rules of this file leave the results in that input alone.
 func (t *transcriptFold) runOf(m *message) uint64 {
 	id := keyOf(m.id)
 	// A message whose id was taken has a suffix such as "--m2", which t.ids does not know. Look it up without the suffix.
@@ -45,7 +46,7 @@ func (t *transcriptFold) replacedResults() (replaced map[*message]bool) {
 	}
 	for _, m := range candidates {
 		if t.runOf(m) < newest[keyOf(m.toolCallID)] {
-			put(&replaced, m, true)
+			put(&replaced, m, true) // creates the map if it is nil
 		}
 	}
 	return replaced

@@ -19,8 +19,9 @@ import (
 //
 // A verdict is a command that the leader proposes when a time is over, such as the expiry of a lease.
 //
-// At each tick, the lessor probes whether a majority still follows this leader. Time is counted from probe to probe, and only
-// if renewals were certainly received ([stallDetector]). So a host does not lose its lease because the cluster has stalled.
+// At each tick, the lessor probes whether a majority still follows this leader. The time from one probe to the next counts
+// against leases only if this node was able to receive renewals in it ([stallDetector]). So a host does not lose its lease
+// because the cluster has stalled.
 type lessor struct {
 	leadership  *leadership
 	splitBrain  *splitBrain
@@ -60,7 +61,7 @@ const (
 // lessorTick returns how often leases are checked if none is shorter than minLease.
 func lessorTick(minLease time.Duration) time.Duration { return min(max(minLease/20, minTick), maxTick) }
 
-// maxStep is the longest time between two probes that counts.
+// maxStep is the longest time between two probes that counts against leases. A longer gap is a stall.
 func (l *lessor) maxStep() time.Duration { return 10 * l.tick }
 
 // run serves one leader term after the other until ctx ends.
@@ -148,7 +149,7 @@ func (l *lessor) end() {
 func (l *lessor) checkIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.changes.idle.Store(true) // before the check: a later change sends a token
+	l.changes.idle.Store(true) // before the check, so that any later change wakes the loop through l.changes.wake
 	l.updateCore()
 	if !l.core.Idle() {
 		l.changes.idle.Store(false)
@@ -165,12 +166,15 @@ func (l *lessor) wakeIfNeeded() {
 
 // updateCore tells the core how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
 // beyond maxStep does not count, and neither does time in which the core is idle.
+//
+// Passed only lets new leases start at the right moment. Leases get older with Advance, after a probe: see [lessor.step].
 func (l *lessor) updateCore() {
 	if l.core.Idle() {
 		l.last = time.Now()
 	}
 	l.core.Passed(min(time.Since(l.last), l.maxStep()))
 	l.core.Changed(l.changes.drain())
+	// l.changes needs the agents' settings to see whether the end of a run frees a slot, and so must wake the lessor.
 	l.changes.agents.Store(l.core.Agents())
 }
 
@@ -205,8 +209,9 @@ func (l *lessor) proposeUrgent(lt *leaderTerm) {
 	l.propose(lt, l.core.DueAnyway)
 }
 
-// probe asks a majority whether this node is still the leader. It fails if this node lost its network. It returns
-// late if Raft waits for its disk. It also fails while hosts cannot write because of another cluster.
+// probe asks a majority whether this node is still the leader. It fails if this node lost its network. It uses the thorough
+// check, which also waits for Raft's main loop, and so returns late if the disk hangs. It also fails while this node rejects
+// writes because a node of its bootstrap list belongs to another cluster ([splitBrain]).
 func (l *lessor) probe() error {
 	if err := l.splitBrain.err(); err != nil {
 		return err

@@ -44,14 +44,14 @@ type execution struct {
 	summarized *client.Transcript // the conversation with [Summarize], set before the agent starts
 
 	openSteps  *openSteps
-	yielding   slotYielder
+	yielding   slotYielder // frees the run's concurrency slots while it only waits for its children
 	children   children
 	inboxLock  fifoLock
 	waiterOnce sync.Once                       // starts the goroutine that ends waits
 	goroutines sync.WaitGroup                  // they end with the context of the writer
 	overdue    <-chan struct{}                 // closed when a drain has used up its time
 	returned   atomic.Pointer[json.RawMessage] // the value of [Return]
-	hostNamed  atomic.Bool                     // a start record has the name of this host
+	hostNamed  atomic.Bool                     // this host has put its name into the record of a step's start
 
 	// functions counts the user code that is still running. The agent itself counts until it calls its first step, or
 	// returns. uncountAgent ends that, and may be called again.
@@ -64,13 +64,14 @@ type execution struct {
 	calls    []string      // the ids of the calls whose tools run, or ran when the work was stopped
 }
 
-// newExecution returns the work on a run. p is nil, unless the run comes from a claim.
-func newExecution(host context.Context, c Config, w *runWriter, p *slot) *execution {
+// newExecution returns the work on a run. hostSlot is the run's entry in the host's pool of concurrent runs. It is nil,
+// unless the run comes from a claim.
+func newExecution(host context.Context, c Config, w *runWriter, hostSlot *slot) *execution {
 	x := &execution{config: c, hostCtx: host, handle: w.handle, writer: w, openSteps: newOpenSteps(w), inboxLock: newFIFOLock()}
 	x.logger, x.unstored = slog.Default(), map[*Step]int{}
-	x.yielding.x, x.yielding.hostSlot, x.yielding.lock, x.children.lock = x, p, newFIFOLock(), newFIFOLock()
-	if p != nil {
-		x.claimed, x.logger = &p.claimed, p.logger
+	x.yielding.x, x.yielding.hostSlot, x.yielding.lock, x.children.lock = x, hostSlot, newFIFOLock(), newFIFOLock()
+	if hostSlot != nil {
+		x.claimed, x.logger = &hostSlot.claimed, hostSlot.logger
 	}
 	x.clock, x.traceSpans = newClock(x.claimed), newTraceSpans(w.handle)
 	x.uncountAgent = func() {}
@@ -101,8 +102,9 @@ func (x *execution) prepare() error {
 	if x.earlier, err = newEarlierRuns(earlier); err != nil {
 		return err
 	}
-	// Withdraw the messages and tool calls that a dead host has left open. Then append the results of the approved tools
-	// that have finished in an earlier run outside this branch, so that this branch has them, too.
+	// Two lists of events are appended. The first withdraws the messages and tool calls that a dead host has left open.
+	// The second has results of approved tools: a failed run that resumed the same interrupt can have finished such a tool,
+	// although this run's conversation lacks the result.
 	for _, e := range append(each(x.journal.open, span.withdrawal), x.earlier.results(x.journal.hasResult)...) {
 		if err := x.writer.append(e); err != nil && !isRejected(err) { // rejected: it is not open, or has a result
 			return err
@@ -171,14 +173,14 @@ func (x *execution) newStep(key string, attempt int) *Step {
 	return s
 }
 
-// markStored records that a record has the tokens of an attempt.
+// markStored notes that a step record now contains the model tokens that an attempt has used.
 func (x *execution) markStored(s *Step) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	delete(x.unstored, s)
 }
 
-// unstoredUsage returns the tokens of the attempts that have no record, or nil.
+// unstoredUsage returns the model tokens of the attempts that have no record, or nil.
 func (x *execution) unstoredUsage() json.RawMessage {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -246,7 +248,9 @@ func (x *execution) finish(notes []note) error {
 	var result json.RawMessage
 	if value := x.returned.Load(); value != nil {
 		if x.config.Result && string(*value) != "null" {
-			result = *value // a caller gets it, too. Two copies of a large value would not fit into the append
+			// The value is published in RUN_FINISHED, where a calling run finds it, too. It gets no step record in addition,
+			// because two copies of a large value would not fit into the append.
+			result = *value
 		} else if x.handle.Run().CallerRunID != "" {
 			// The value is not published, so only the calling run gets it, through a step record.
 			events = append(events, record{Returned: *value}.event())
@@ -260,7 +264,8 @@ func (x *execution) finish(notes []note) error {
 func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	x.awaitFunctionsBefore(x.writer.ctx, event.StatusFailed)
 	f := failureOf(why)
-	// Some errors have a text that readers may see: a limit of runlog, a PublicError, or an outdated approval.
+	// Some errors have a text that readers may see: a limit or rejection of runlog (f.refusal), a PublicError, or an
+	// outdated approval.
 	e.Message = cmp.Or(f.refusal(), e.Message)
 	if public := f.own.Public; public != nil {
 		e.Code, e.Message = public.Code, public.Message

@@ -98,6 +98,7 @@ func runCounts(stats *event.Stats) string {
 			counts = append(counts, fmt.Sprintf("%d %s", n, word))
 		}
 	}
+	// Waits counts the open runs without a host, by what they wait for. They are included in the status "running".
 	for _, n := range stats.Waits {
 		queued += n
 	}

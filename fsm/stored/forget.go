@@ -17,7 +17,7 @@ import (
 
 // forgetting is the part of [Meta] that a cluster has once ForgetAfterMs was set.
 type forgetting struct {
-	Since event.Time // when that was last switched on
+	Since event.Time // when forgetting was last switched on
 	// Cycle tells a run or a thread from an earlier one with the same id: see [event.EpochsPerCycle].
 	Cycle      uint64
 	CycleBegan event.Time
@@ -53,10 +53,11 @@ func (m *Meta) beginCycle() {
 }
 
 // DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now, and when that number can
-// grow. It reads no more than most positions.
+// grow. The parameter most limits how many positions it reads.
 //
-// Unless the whole thread is forgotten, the last of its expired positions stays, which is why the count is often due-1. That
-// tombstone tells a reader whose cursor points there whether it has missed events.
+// Unless the whole thread is forgotten, the last of its expired positions stays: if three have expired, two are due. That
+// tombstone tells a reader whose cursor points there whether it has missed events. In the loop, due counts the expired
+// positions, so the early returns subtract 1.
 func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Placed, error)) (due int, next event.Time, err error) {
 	for ; t.First+event.Ordinal(due) < t.Next; due++ {
 		if due == most {
@@ -93,7 +94,7 @@ func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
 	}
 	o.SetName(id, NameEntry{})
 	o.countRunName(id, -1)
-	o.Grow(32)
+	o.Grow(32) // an estimate of the bytes that this adds to the next flush
 	o.ForgottenRuns = append(o.ForgottenRuns, n.SID)
 }
 
@@ -112,7 +113,7 @@ func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int
 		head = ThreadHead{}
 	}
 	if o.Heads[thread] == nil {
-		o.Grow(len(head.ID) + len(head.Metadata) + 64)
+		o.Grow(len(head.ID) + len(head.Metadata) + 64) // 64 is an estimate for the head's other fields
 		o.Heads[thread] = new(ThreadHead)
 	}
 	*o.Heads[thread] = head
@@ -123,6 +124,7 @@ func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int
 func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays []*Overlay) error {
 	empty := make(map[Fingerprint]bool)
 	err := badgerdb.Scan(txn, append([]byte{keyInterrupt}, thread[:]...), func(key, value []byte) error {
+		// The interrupt's fingerprint follows the key's kind (1 byte) and the thread's fingerprint (16 bytes).
 		empty[Fingerprint(key[17:])] = len(value) == 0
 		return nil
 	})
@@ -139,7 +141,7 @@ func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays 
 	return err
 }
 
-// forgotten removes forgotten keys, and marks the heads of forgotten runs for the sweep.
+// forgotten removes forgotten keys. It also marks each forgotten run, so that package upkeep later removes its deleted head.
 func (w *Writer) forgotten(o *Overlay) {
 	for key := range o.removed {
 		w.del([]byte(key))

@@ -28,7 +28,7 @@ type Pack struct {
 
 const packVersion = 1
 
-// packKey is the key of one kind that belongs to a pack.
+// packKey appends a pack's id to a prefix. A pack has several keys, and the prefix says which one this is.
 func packKey(prefix []byte, id event.PackID) []byte {
 	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(prefix, id.Term), id.Number), id.Cluster...)
 }
@@ -120,8 +120,8 @@ func (o *Overlay) AddPack(p *Pack, runs []StreamID) {
 	o.SetPair(CopiesKey(p.LastEnd, p.ID), nil)
 }
 
-// ForgetPack removes a pack. Its keys get empty values, because Badger can bring a deleted key back. A cluster that forgets ids
-// also deletes the keys.
+// ForgetPack removes a pack. Its keys get empty values, because Badger can bring a deleted key back. They are really deleted
+// only if the cluster forgets the ids of deleted runs (ForgetAfterMs).
 func (o *Overlay) ForgetPack(id event.PackID) {
 	for _, key := range [][]byte{PackKey(id), packKey([]byte{keyPackRuns}, id)} {
 		if o.SetPair(key, nil); o.Meta.Retention.ForgetAfterMs != nil {

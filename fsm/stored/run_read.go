@@ -46,6 +46,7 @@ func HeadRun(txn *badger.Txn, s StreamID) (*Run, error) {
 // HeadRunAt is [HeadRun] for the head at which an iterator stands. This costs much less than to look up the head.
 func HeadRunAt(txn *badger.Txn, item *badger.Item) (*Run, error) {
 	key := item.KeyCopy(nil)
+	// A sealed value is the stored form, with its checksum. Unseal checks and removes that.
 	sealed, err := badgerdb.Sealed(txn, item)
 	if err != nil {
 		return nil, fmt.Errorf("read %q: %w", key, err)
@@ -71,7 +72,7 @@ func headRun(txn *badger.Txn, s StreamID, value []byte) (r *Run, err error) {
 	return r, err
 }
 
-// GetSpans reads the spans that are open in a run.
+// GetSpans reads the spans that are open in a run. The head has only their numbers (OpenSeqs), and each span has its own key.
 func GetSpans(txn *badger.Txn, r *Run) error {
 	for _, seq := range r.OpenSeqs {
 		value, err := badgerdb.Get(txn, spanKey(r.SID, seq))

@@ -21,9 +21,9 @@ type Report struct {
 	Records     uint64
 }
 
-// VerifyState reads the whole state of a stopped node. It checks all checksums, the chain of each run from its first record
-// to its head, and that no record and no run is missing. If something is wrong, the error wraps [ErrDamaged]. It changes
-// nothing, unless the node was killed: then Badger first finishes its last write.
+// VerifyState reads the whole state of a stopped node. It checks all checksums, that the hash chain over each run's records
+// ends with the value in its head, and that no record and no run is missing. If something is wrong, the error wraps
+// [ErrDamaged]. It changes nothing, unless the node was killed: then Badger first finishes its last write.
 func VerifyState(ctx context.Context, dir string) (Report, error) {
 	name, err := currentName(dir)
 	if err != nil {
@@ -49,5 +49,6 @@ func (st *Store) verify(ctx context.Context) (Report, error) {
 	if _, err := st.loadWithoutNames(); err != nil {
 		return Report{}, err
 	}
+	// Prove is the integrity check itself. It calls the function as it reads, and stops at its error.
 	return st.Prove(func(int) error { return ctx.Err() })
 }

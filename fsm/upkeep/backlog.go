@@ -16,7 +16,7 @@ import (
 type backlog struct {
 	kind  byte
 	from  []byte // where the search continues
-	added bool   // marks were added since the search last started
+	added bool   // marks were added since the search last started. The owner of the backlog sets it
 }
 
 func newBacklog(kind byte) backlog { return backlog{kind: kind, from: []byte{kind}, added: true} }
@@ -35,6 +35,7 @@ func (b *backlog) next(db *badgerdb.DB) (s stored.StreamID, ok bool, err error) 
 		if !b.added {
 			return s, false, nil
 		}
+		// The end is reached, but new marks can lie before b.from. Search once more from the beginning.
 		*b = newBacklog(b.kind)
 		b.added = false
 	}

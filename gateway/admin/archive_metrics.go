@@ -13,6 +13,7 @@ func archiveGauge(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("runlog_archive_"+name, help, labels, nil)
 }
 
+// archiveGauges are the metrics without labels. A "base" is a copy of the state in the archive, from which the backup continues.
 var archiveGauges = []struct {
 	desc  *prometheus.Desc
 	value func(*event.ArchiveStatus) float64

@@ -20,12 +20,12 @@ type lineReader struct {
 	from, to int    // the part of the next line that has arrived
 	free     func() // returns the memory of a large line to its budget; nil: buf is small
 	skipping error  // the rest of the line is ignored because of this error
-	last     int    // the length of the last line
+	last     int    // the length of the previous line
 }
 
 // rawLine is a line as it was sent, without its line break.
 type rawLine struct {
-	bytes []byte // valid until the next call of read. With free, they stay valid
+	bytes []byte // valid until the next call of read. If free is not nil, they stay valid after it
 	free  func() // can be nil
 	err   error  // the line could not be read
 }
@@ -41,7 +41,8 @@ const (
 func (r *lineReader) read(lines []rawLine) ([]rawLine, error) {
 	r.makeRoom()
 	n, err := r.body.Read(r.buf[r.to:])
-	// part has the new bytes that were not scanned yet. It always begins at r.to.
+	// part has the new bytes that were not scanned yet. It always begins at r.to: after each line, the loop takes the same
+	// number of remaining bytes from there.
 	for part := r.buf[r.to : r.to+n]; len(part) > 0; part = r.buf[r.to:][:len(part)] {
 		end := bytes.IndexByte(part, '\n')
 		if end < 0 {

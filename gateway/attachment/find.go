@@ -10,7 +10,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// This file scans JSON text for attachments, and replaces them with a mark and a digest, without decoding the JSON.
+// An attachment is a long base64 text in a JSON string, such as an image. A reader can ask to get a short reference instead:
+// a mark, which is a random text that the reader has chosen, followed by the attachment's digest. It then fetches each
+// attachment only once. This file finds and replaces attachments in JSON text, without decoding the JSON.
 
 // MinBytes is the length of the shortest attachment. A shorter text is not worth a request.
 const MinBytes = 4 << 10
@@ -24,8 +26,8 @@ func Digest(attachment []byte) string {
 	return hex.EncodeToString(sum[:DigestBytes/2])
 }
 
-// In returns the attachments of an event as they are written there. They include all that [Replace] finds in any response
-// that was computed from the event.
+// In returns the attachments of an event, with their JSON escapes. Unlike [Replace], it looks at all fields. So it finds
+// each attachment that Replace can have removed from a response that was computed from this event.
 func In(event []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for s := range longStrings(event) {
@@ -39,7 +41,7 @@ func In(event []byte) iter.Seq[[]byte] {
 }
 
 // Replace returns a text with mark and a digest instead of each attachment. The text is JSON, or whole server-sent events.
-// Replace does not change it.
+// The argument text is not modified.
 func Replace(text []byte, mark string) []byte {
 	return replace(text, mark, files(text))
 }

@@ -68,8 +68,9 @@ func (w *Writer) Direct() *Direct {
 // Begin must be called before other goroutines call Write. It removes the time limit of the last write.
 func (d *Direct) Begin() {
 	if d.below != nil {
-		// crypto/tls can also write while it reads, to respond to a message of the peer. Such a write holds a lock that Write
-		// needs. SetNoWait waits until a running write has ended, so that write first gets a deadline. Later writes do not wait.
+		// Write must never wait, so the layer below TLS is told not to. But crypto/tls can be writing already: it also writes
+		// while it reads, to respond to a message of the peer, and then holds a lock that Write needs. SetNoWait waits for the
+		// end of such a write, so setLimit first gives it a deadline.
 		d.w.setLimit()
 		d.below.SetNoWait(true)
 	}

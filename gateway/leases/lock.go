@@ -51,6 +51,7 @@ func (api *lockAPI) acquireLock(c *gin.Context) error {
 	}
 	cmd := event.AcquireLock{Name: name, Key: key}
 	var wait time.Duration
+	// terms reads from the body who wants the lock, for how long, and how long the request may wait for it.
 	cmd.Holder, cmd.LeaseMs, wait = api.terms(o)
 	if o.Err != nil {
 		return o.Err
@@ -64,7 +65,7 @@ func (api *lockAPI) acquireLock(c *gin.Context) error {
 	res, err := api.acquire(c, cmd, wait, watch, free)
 	remaining := func() (time.Duration, bool) { return api.leases.LockRemaining(name) }
 	if err != nil {
-		return heldFor(err, remaining)
+		return heldFor(err, remaining) // adds the remaining time to a lease_held error
 	}
 	a := leaseResponse{Epoch: res.LockEpoch, ExpiresInMs: cmd.LeaseMs}
 	if left, ok := remaining(); ok {
@@ -83,6 +84,7 @@ func (api *lockAPI) renewLock(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// Runs and locks share the request for a renewal. With Lock, its field Run has the name of the lock.
 	r.Run, r.Lock = event.RunID(name), true
 	return api.renew(c, r)
 }

@@ -20,6 +20,8 @@ const maxWorkerBytes = event.MaxIDBytes
 
 // wakeAPI serves the consumers that a subscription has woken. A wake tells a consumer that its streams have new messages.
 // The consumer claims the wake, acknowledges messages, and ends or releases it.
+//
+// A subscription of type webhook sends its wakes to a URL. With type pull-wake, workers fetch them, and one claims each.
 type wakeAPI struct{ subscriptionState }
 
 // claim makes a worker the holder of a wake. The subscription must be of type pull-wake.
@@ -45,6 +47,7 @@ func (api *wakeAPI) claim(c *gin.Context, id event.SubscriptionID) error {
 	keys, _ := api.subscriptions.SigningKeys()
 	s := res.Subscription
 	token := wakeToken(keys, s, access.SponsorOf(c.Request.Context()), time.Now())
+	// readable leaves out the streams that the caller may not read.
 	a := claimedView{WakeID: s.WakeID, Generation: s.Generation, Token: token, LeaseMs: s.Config.LeaseMs, Streams: readable(c, s.Streams)}
 	return response.Value(c, http.StatusOK, a)
 }
@@ -67,8 +70,8 @@ func (api *wakeAPI) requirePullWake(c *gin.Context, id event.SubscriptionID) err
 	return err
 }
 
-// ack acknowledges messages, and ends the wake if the consumer is done. Consumers of webhooks use the callback
-// route.
+// ack acknowledges messages, and ends the wake if the consumer is done. action is the end of the path: "ack" for workers of a
+// pull-wake subscription, and "callback" for consumers of webhooks.
 func (api *wakeAPI) ack(c *gin.Context, id event.SubscriptionID, action string) error {
 	cmd, o, err := api.wakeCommand(c, id, action == "ack")
 	if err != nil {
@@ -105,7 +108,7 @@ func (api *wakeAPI) wakeCommand(c *gin.Context, id event.SubscriptionID, pull bo
 	if token = strings.TrimSpace(token); !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return nil, nil, &controlError{code: "TOKEN_INVALID", message: "Authorization must hold the wake's token"}
 	}
-	if access.Checks(c) { // without the right token, nobody learns whether the subscription exists
+	if access.Checks(c) { // with access control, nobody without the right token learns whether the subscription exists
 		if err := api.admit(c, id, token); err != nil {
 			return nil, nil, err
 		}

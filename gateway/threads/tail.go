@@ -106,6 +106,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 
 func (t *feed) run(ctx context.Context) error {
 	var first event.ThreadRecordPage
+	// Begin calls the function again while the cluster has no leader. found is false if the reader is not to be served.
 	found, err := t.Begin(ctx, func() (err error) {
 		first, err = t.locate(ctx)
 		return err
@@ -128,9 +129,11 @@ func (t *feed) run(ctx context.Context) error {
 
 // locate finds the cursor in the thread, or proves that it does not exist. It returns the first events.
 func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err error) {
+	// Wait until this node's state is as fresh as the reader has asked for.
 	if err := t.replica.Settle(ctx, "", t.fresh); err != nil {
 		return first, err
 	}
+	// If the function does not find the cursor, this node may be behind. Prove then lets it catch up, and tries again.
 	err = t.replica.Prove(ctx, func() error {
 		end, err := t.threads.ThreadEnd(ctx, t.thread)
 		if err != nil {
@@ -153,12 +156,13 @@ func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err er
 // send writes the next events.
 func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	page, err := t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
+	// The error of this read is handled further down, after the check for a new cycle, which makes it irrelevant.
 	if err := t.checkRuns(ctx, page.Records); err != nil {
 		return flow.End, err
 	}
 	// The thread has got its first run, or was forgotten and has begun again. The old cursor means nothing in it, so read
-	// from its start. A reader that has a position gets one more lap, which is a large number that is added to its
-	// further cursors, so that they keep rising.
+	// from its start. The cursors begin at 0 again, but Go clients drop events whose cursors do not rise. So for a reader that
+	// has a position, a large constant (a lap) is added to all further cursors.
 	if page.Cycle > t.cycle {
 		if t.after != (event.ThreadCursor{}) {
 			t.cursors.laps += lap
@@ -251,6 +255,7 @@ func (t *feed) sendRecords(page *event.ThreadRecordPage) error {
 		r := &records[i]
 		cursor := t.cursors.append(id[:0], r.Cursor)
 		if i == len(records)-1 && flow.IsLarge(1, r.Raw) { // a large event ends its page
+			// All readers of a large event share one copy of it in memory.
 			raw, free := t.Live.Share(tail.LargeName(r.Run, r.Offset), r.Raw)
 			defer free()
 			if i > 0 {

@@ -13,7 +13,7 @@ import (
 // Twins is a small value that must never be lost or changed unnoticed. It is kept in two files, Path.1 and
 // Path.2, each with a checksum. The second file is changed only when the first is on disk. So at any moment at
 // least one file is valid. It has the value of the last write that returned, or of the write in progress.
-// Damage to one file is repaired from the other.
+// Damage to one file is repaired from the other. Each file has this layout:
 //
 //	"runlog-twin-1 " CRC-32C of the value, 8 hex digits, " " its length, 8 hex digits, "\n", the value, zeros
 //

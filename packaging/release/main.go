@@ -106,8 +106,8 @@ func (r *release) identify(ctx context.Context) error {
 	return err
 }
 
-// build makes the files of the chosen platforms. They are the same as in a complete release, so their notices cover
-// all platforms.
+// build makes the files of the chosen platforms. Each file must be the same as in a complete release. So the notices, which
+// are the licenses of the libraries, always cover all platforms.
 func (r *release) build(ctx context.Context, chosen []platform) error {
 	if err := r.askVersions(ctx); err != nil {
 		return err
@@ -156,6 +156,7 @@ func (r *release) clients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// r.stamp is the linker flag that sets the program's version.
 	cmd := r.goTool(ctx, platform{runtime.GOOS, runtime.GOARCH}, "run", "-trimpath", "-buildvcs=false", "-ldflags="+r.stamp(), "./cmd/packages", dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("client packages: %w\n%s", err, out)

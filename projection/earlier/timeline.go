@@ -7,23 +7,28 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A user can retry a failed run from a chosen step. The retry then goes back to the start of that step, which is the "cut". The cut can
-// even lie in an earlier run of the "chain", which is the first failed run with its failed retries. So this file records when each thing
-// happened, including what earlier retries did to the step records: they left some out ("undone"), and marked others as steps that the
-// agent need not call ("optional").
+// A user can retry a failed run from a chosen step. The retry then goes back to the start of that step, which is the "cut".
+//
+// A "chain" is the first failed run with its failed retries. The cut can lie in any run of the chain, so going back must also
+// revert what the retries after the cut did to the step records. A retry does two things to them:
+//
+//   - It leaves some out, so that its host does not get them. They are "undone".
+//   - It marks some as "optional": the agent need not call these steps.
+//
+// So this file records when each of these things happened, and when each message and tool call was written.
 
 // timeline is the history of a chain. A position in it is the number of step records until then.
 type timeline struct {
 	records  []*retryRecord        // also those that a retry has undone
 	messages map[string]int        // the position of each message's last event
 	calls    map[string][]*callUse // by id, the oldest first. Models use ids again
-	takenAt  int                   // of the last message that an inbox has taken
+	takenAt  int                   // when the run's inbox last took a message. No cut can lie before that
 }
 
 // callUse is a tool call that is in the conversation.
 type callUse struct {
-	madeAt    int // a position; 0 for a call of a run before the chain
-	resultAt  int // of its last result
+	madeAt    int // the position of its END, or of its start until then; 0 for a call of a run before the chain
+	resultAt  int // the position of its last result
 	hasResult bool
 }
 
@@ -39,6 +44,7 @@ func (l *timeline) addEvent(typ, message, call string, raw []byte) {
 	case "TEXT_MESSAGE_START", "TEXT_MESSAGE_CHUNK", "TEXT_MESSAGE_END", "REASONING_MESSAGE_START", "REASONING_MESSAGE_CHUNK", "REASONING_MESSAGE_END":
 		l.messages[message] = l.now()
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
+		// A call without a result continues. After a result, the same id means a new call.
 		if last := l.lastUse(call); call != "" && (last == nil || last.hasResult) {
 			l.calls[call] = append(l.calls[call], &callUse{madeAt: l.now()})
 		}
@@ -88,13 +94,16 @@ func (l *timeline) withdraw(call string) {
 	l.calls[call] = l.calls[call][:max(0, len(l.calls[call])-1)]
 }
 
-// rewind restores the records as they were at a position, and returns the records that the retry's host gets. The begin records after the
-// position stay, as optional ones. So they count as attempts, and a step that must not run again ends as interrupted.
+// rewind restores the records as they were at the position of a cut, and returns the records that the retry's host gets.
+//
+// The records after the cut are dropped, except the "begin records", which say that a step has started. These stay as optional
+// ones, unless their step is a wait. So they count as attempts, and a step that must not run again ends as interrupted.
 func (l *timeline) rewind(at int) []*retryRecord {
 	for _, rec := range l.records[:at] {
 		if rec.undoneAt > at {
 			rec.undone, rec.undoneAt = false, 0
 		}
+		// A record that an earlier cut has made optional (behindCut) stays so.
 		if rec.optionalAt > at && !rec.behindCut {
 			rec.optional, rec.optionalAt = false, 0
 		}

@@ -28,11 +28,12 @@ type exchange struct {
 type messageGroup struct {
 	message
 	exchanges []exchange
-	original  *originalReply  // nil, unless the group is a restored reply
+	original  *originalReply  // the model's reply as its provider sent it, if that replaces the message
 	accepts   func(part) bool // see [formatSpec]
 }
 
-// groupsOf joins each call with its result. maxID is the provider's limit for the length of ids.
+// groupsOf joins each call with its result. As [Convert] requires, a message with calls must be followed by one result for each
+// call, in the same order. maxID is the provider's limit for the length of ids.
 func groupsOf(raw []json.RawMessage, maxID int) []messageGroup {
 	groups := make([]messageGroup, 0, len(raw))
 	used := map[string]bool{}

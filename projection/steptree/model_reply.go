@@ -40,6 +40,7 @@ func replyOf(label string, value []byte) *event.ModelAnswer {
 	if len(r.text) == 0 && len(r.calls) == 0 {
 		return nil
 	}
+	// shortened and cut both limit the length of a text. Only shortened marks the missing part with "…".
 	result := &event.ModelAnswer{Text: shortened(string(r.text), maxTextBytes)}
 	for _, c := range r.calls[:min(len(r.calls), maxCalls)] {
 		result.Calls = append(result.Calls, event.ModelCall{Name: cut(c.Name, event.MaxIDBytes), Arguments: shortened(c.Arguments, maxTextBytes)})

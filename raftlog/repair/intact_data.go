@@ -23,7 +23,8 @@ type intactData struct {
 	replay bool
 }
 
-// readLog reads the whole log, and sets what a new state must include.
+// readLog reads the whole log, and sets what a new state must include. The caller has set k.need to the highest index of any
+// snapshot, or 0. kind is the kind of log store.
 func (k *intactData) readLog(dir, kind string) error {
 	log, err := logstore.OpenLog(dir, kind, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -41,14 +42,15 @@ func (k *intactData) readLog(dir, kind string) error {
 	if err != nil {
 		return err
 	}
-	// Until here, k.need is the highest index of any snapshot. Newest fails if the newest snapshot is damaged.
+	// Newest fails if the newest snapshot is damaged. The log must then reach at least as far as that snapshot.
 	if _, err := k.snapshots.Newest(); err != nil && last < k.need {
-		// Only that snapshot said which entries this node had acknowledged.
+		// Otherwise nothing says any more which entries this node had acknowledged.
 		return fmt.Errorf("%w: it ends at entry %d, before a damaged snapshot", damage.ErrLog, last)
 	}
 	k.first, k.last = first, last
 	k.replay = first == 1 && k.need == 0
-	// The new state must also reach the entry before the log's first one, so that no entry is missing between them.
+	// The new state must also reach the entry before the log's first one, so that no entry is missing between them. That is
+	// first-1, or 0 for an empty log.
 	k.need = max(k.need, first-min(first, 1))
 	return nil
 }
@@ -59,6 +61,7 @@ func (k *intactData) fits(applied uint64) error {
 	if err != nil {
 		return err
 	}
+	// Describe the data as a start would find it, with the newest snapshot, and ask what the start would do.
 	d := startup.Found{Applied: applied, First: k.first, Last: k.last}
 	d.Take(newest)
 	how, err := startup.Decide(d)

@@ -14,17 +14,20 @@ import (
 // This file computes a projection over several runs of a thread. A checkpoint is the stored state of such a computation (a fold)
 // at an offset, from which later reads continue.
 //
-// The projections of a thread have their own checkpoints, because the meaning of a run's events depends on the runs
-// before it. The key contains a hash over these runs, the lineage. So the checkpoints of a whole thread and of a chain
-// of parents are never confused. The keys belong to the thread, so that deleting one of its runs removes all of them.
+// The projections of a thread have their own checkpoints, because the meaning of a run's events depends on the runs before it,
+// its "lineage". One run can have several lineages: all earlier runs of the thread, or only its parent, that run's parent and so
+// on. So a checkpoint's key contains a hash of the lineage. The keys belong to the thread, so that deleting one of its runs
+// removes all of them.
 //
-// A checkpoint is written when the records since the last one are larger than threadCheckpointBytes and than half of
-// the projection. So a thread's checkpoints take about twice as much space as its records. Each run counts as
-// runFoldCost more than its records, because opening a run costs about as much.
+// A checkpoint is written when the work since the last one, measured in bytes of records, has reached all of these:
 //
-// Before the flusher writes a checkpoint, it looks up each run of its lineage. So the records between two checkpoints must
-// also have lookupCost bytes for each of these runs. Otherwise the cost of reading a long thread would be quadratic. The
-// ends of the last two runs are an exception, because the next read continues there.
+//   - threadCheckpointBytes.
+//   - Half the size of the projection. So a checkpoint is at most about twice as large as the records since the last one.
+//   - lookupCost for each run of the lineage, because the flusher looks up each of them before it writes the checkpoint.
+//     Otherwise the cost of reading a long thread would be quadratic. This does not apply at the ends of the last two runs,
+//     because the next read continues there.
+//
+// Each run counts as runFoldCost more than its records, because opening a run costs about as much.
 const (
 	threadCheckpointBytes = 64 << 10
 	runFoldCost           = 2 << 10
@@ -145,7 +148,8 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 // checkpoint writes a checkpoint at that offset of run i, if it is worth it.
 func (f *threadFolder) checkpoint(i int, at event.Offset) {
 	// No checkpoint is written after an open run (there is no prefix), at the beginning of a run, in a run that only the
-	// archive has (it has a Pointer), or if too little was processed since the last checkpoint.
+	// archive has (it has a Pointer), or if too little was processed since the last checkpoint. f.checkpoints.every is the node's
+	// general distance between checkpoints, which replaces threadCheckpointBytes if it is smaller.
 	if i >= len(f.prefixes) || at == 0 || f.runs[i].Pointer != nil || f.sinceCheckpoint < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
 		return
 	}

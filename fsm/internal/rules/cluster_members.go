@@ -20,6 +20,7 @@ func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
 	if mt.ClusterID == "" {
 		mt.ClusterID = c.ClusterID
 	}
+	// Both lines add the change to the state hash, with which nodes compare their states.
 	tx.effect(c.Term)
 	tx.effects.WriteString(mt.ClusterID)
 	// The cluster was just created from a backup, and this is its first leader.
@@ -107,7 +108,7 @@ func markOlderHosted(tx *transaction) error {
 		if first.Epoch > 0 {
 			r = writableRun(tx, r)
 			markHosted(tx, r)
-			tx.reportLease(r, false)
+			tx.reportLease(r, false) // false: the lease is not renewed
 		}
 	}
 	return nil

@@ -14,19 +14,25 @@ import (
 // executes the call. But the interrupt names the call only by its id, and another run of the thread could write a different call with
 // that id. These rules ensure that an approval covers only the call that the person saw.
 //
-// There are two checks. Before a node proposes a decision, it compares the call with the runs that have ended, and with the calls in
-// lists of messages, such as snapshots. It adds an [event.Review] to the command, and Apply refuses the command if the thread has changed
-// since. The other check is for the open runs before the resuming run, because their events still become a part of its history.
+// A "decision" is what a person sends to resume an interrupt. An approval is one that lets the tool run. There are two checks:
+//
+//   - Before a node proposes a decision, it compares the call with the runs that have ended, and with the calls in lists of
+//     messages, such as snapshots. The command then carries a "review" ([event.Review]): the version of the thread that the node
+//     has checked. Apply refuses the command if the thread has changed since.
+//   - Apply itself checks the open runs before the resuming run, because their events still become a part of its history.
 //
 // In stored names, an "answer" is a decision, and AskedBy is the run that raised an interrupt. Call is the id of the interrupt's tool
 // call, and ApprovedBy the run with the approval. An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers).
 // A run's Answers counts the interrupts that it has resumed.
+//
+// A run can resume some of the open interrupts, and raise the others again with the same ids. It then "repeats" these.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 
-// checkApprovals refuses events that would let a decision count for something else. checkDecisions has accepted them. Below
-// [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt has a call or an approval.
+// checkApprovals refuses events that would let an approval count for another call or interrupt than the person saw. They have
+// passed checkDecisions already. Below [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt
+// has a call or an approval.
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
 		if d := events[n].Header.Dialogue; d != nil && len(d.Answers) > 0 {
@@ -77,7 +83,8 @@ func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error 
 	return nil
 }
 
-// lacksReview reports whether an event lists calls that no node has compared with the thread's approvals.
+// lacksReview reports whether an event lists calls that no node has compared with the thread's approvals. Such an event carries
+// a version, too: its CallsReview is the number of approvals that the thread had when a node compared the calls.
 func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool {
 		return e.Header.CallsReview != t.CallsReview() && event.ListsCalls(&e)
@@ -85,15 +92,16 @@ func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 }
 
 // checkReview refuses decisions whose review is outdated, and approvals of a call that an open run has begun to write again.
-// It also refuses an approval of an id that has a [state.WaitingApproval].
+// It also refuses an approval if an earlier approval for the same interrupt id still waits in the thread's queue.
+// started is the RUN_STARTED with the decisions, and index its position in the append.
 func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event) (event.Refusal, error) {
 	t, err := tx.state.FindThread(r.Thread)
 	if err != nil {
 		return nil, err
 	}
-	refs, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
+	dialogue, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
 	// The review is the version of the thread that the proposing node has checked. 0 means that there is none.
-	if refs.Review != 0 && refs.Review != t.Review(len(open)) {
+	if dialogue.Review != 0 && dialogue.Review != t.Review(len(open)) {
 		return &event.StaleReview{}, nil
 	}
 	all, err := tx.state.InterruptsOf(&t, r.Thread)
@@ -101,15 +109,15 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 		return nil, err
 	}
 	decisions := event.DecisionsOf(started.Raw)
-	for _, resume := range refs.Answers {
+	for _, resume := range dialogue.Answers {
 		i := all[stored.FingerprintOf(resume.InterruptID)]
 		// A cancellation or a plain no lets no tool run.
 		if !decisions[i.ID].Permits {
 			continue
 		}
-		if first := state.WaitingApproval(tx.state, r.Thread, i); first != nil {
+		if waiting := state.WaitingApproval(tx.state, r.Thread, i); waiting != nil {
 			const reason = "run %s has an approval for an interrupt with the id %q, and still waits. Decide again after it has ended"
-			return &event.InvalidEvent{Index: index, Reason: fmt.Sprintf(reason, first.ID, i.ID)}, nil
+			return &event.InvalidEvent{Index: index, Reason: fmt.Sprintf(reason, waiting.ID, i.ID)}, nil
 		}
 		if i.Call == "" {
 			continue
@@ -262,6 +270,7 @@ func hasCall(tx *transaction, r *stored.Run, call string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	// A walk follows a run's events through the grammar. This one gets no new events: it only tells which calls the run has.
 	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
 	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
 }

@@ -15,7 +15,7 @@ import (
 
 const defaultContentType = "application/octet-stream"
 
-// createStream creates a stream or finds the existing one.
+// createStream creates a stream or finds the existing one. position is the command's position in its log entry.
 func createStream(tx *transaction, position int, c *event.CreateStream) (event.Result, error) {
 	s, err := tx.state.FindStream(c.Name)
 	// The leader has not deleted the overdue stream yet. Delete it now, which frees the name unless forks read the stream.
@@ -75,6 +75,8 @@ func differs(s *stored.Stream, c *event.CreateStream) string {
 	return ""
 }
 
+// sameFork reports whether a request names the fork point of the existing stream. OfRun says that the source is a run. Requested
+// is the offset as the request has named it, and Sub a number of messages or bytes after that offset.
 func sameFork(b *stored.Branch, f *event.Fork) bool {
 	if b == nil || f == nil {
 		return b == nil && f == nil
@@ -163,7 +165,8 @@ func expireStream(tx *transaction, c *event.ExpireStream) (event.Result, error) 
 func endStream(tx *transaction, s *stored.Stream) error {
 	for {
 		tx.touch(state.WatchedStream(s.Name))
-		unlinkEverywhere(tx, s.Name)
+		unlinkEverywhere(tx, s.Name) // from all subscriptions
+		// Sources counts the forks that read a log.
 		if tx.state.Sources[s.SID] > 0 {
 			s = writableStream(tx, s)
 			s.Gone = true
@@ -217,7 +220,7 @@ func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) 
 	return writeStream(tx, writableStream(tx, s), c, p)
 }
 
-// writeStream applies an accepted append or close. s must be the active overlay's copy.
+// writeStream applies an accepted append or close. s must be the active overlay's copy. p is nil if c names no producer.
 func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *producerCheck) (event.Result, error) {
 	first := s.Tail
 	// A plain stream has no lease, so its records have the epoch 0.

@@ -19,7 +19,7 @@ func (ts Tasks) Offer(st *stored.Store, do func() error) {
 }
 
 // Await lets the flusher do a task and waits for it. If Await fails, the task can still run later. An error of the task
-// stops the machine.
+// stops the state machine.
 func (ts Tasks) Await(ctx context.Context, st *stored.Store, do func() error) error {
 	done := make(chan error, 1)
 	t := task{st, func() error {
@@ -48,7 +48,7 @@ type task struct {
 	do    func() error
 }
 
-// Run does the task, unless a restore has replaced its store by current.
+// Run does the task if its store is still the current one. After a restore has replaced the store, it skips the task.
 func (t task) Run(current *stored.Store) error {
 	if t.store != current {
 		return nil

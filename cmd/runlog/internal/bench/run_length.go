@@ -40,11 +40,11 @@ type lengthPoint struct {
 
 // Run measures and prints one line. Each round uses a new short run, so that it stays short.
 func (c *lengthCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, r, err := connect(ctx, &c.Connection)
+	cl, nodes, err := connect(ctx, &c.Connection)
 	if err != nil {
 		return err
 	}
-	conn, err := load.Dial(r.leader)
+	conn, err := load.Dial(nodes.leader)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (c *lengthCmd) Run(ctx context.Context, t *cli.Terminal) error {
 			run  string
 			into *[]float64
 		}{{short, &shorts}, {long, &longs}} {
-			perSecond, err := c.rate(ctx, conn, r.leader, m.run)
+			perSecond, err := c.rate(ctx, conn, nodes.leader, m.run)
 			if err != nil {
 				return err
 			}
@@ -80,7 +80,7 @@ func (c *lengthCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// fill creates a run with n events.
+// fill creates a run with n events, in appends of up to 500.
 func (c *lengthCmd) fill(ctx context.Context, cl *client.Client, run string, n int) error {
 	start, err := event.ParseBody(benchStart(run))
 	if err != nil {
@@ -100,6 +100,7 @@ func (c *lengthCmd) fill(ctx context.Context, cl *client.Client, run string, n i
 	return nil
 }
 
+// rate returns how many appends per second one writer makes to a run.
 func (c *lengthCmd) rate(ctx context.Context, conn *load.Conn, addr, run string) (float64, error) {
 	request := load.Request("POST", addr, eventsPath(run), jsonHeader, benchDelta(c.Size))
 	r := load.Run(ctx, []load.Op{func() error { return conn.Do(randomizeDeltas(request)) }}, c.Duration)

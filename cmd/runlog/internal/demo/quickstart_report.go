@@ -55,7 +55,7 @@ func (s *quickstartRun) report(ctx context.Context) error {
 	return nil
 }
 
-// verify restarts the killed node and compares the events of each node with those that were sent.
+// verify restarts the killed node, which is s.writer, and compares the events of each node with those that were sent.
 func (s *quickstartRun) verify(ctx context.Context) error {
 	for i, rec := range s.read {
 		if !bytes.Equal(rec.Raw, s.sent[i].Raw) {

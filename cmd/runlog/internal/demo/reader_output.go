@@ -17,7 +17,7 @@ type gutter struct {
 	colour bool
 	column int  // 0: at the beginning of a line
 	space  bool // write a space before the next word
-	tinted bool
+	tinted bool // the current line has a colour, which its end must switch off
 }
 
 // gutterWidth is the maximum length of a line after the mark, in characters.
@@ -87,6 +87,7 @@ const (
 	greenTint = "\x1b[32m"
 )
 
+// endTint returns the colour of a line that reports the end of a run, or "" for any other line.
 func endTint(line []byte) string {
 	switch {
 	case bytes.HasPrefix(line, []byte("✗")):

@@ -16,6 +16,7 @@ import (
 // latest reads all that was acknowledged.
 var latest = client.View{Read: client.Read{Linearizable: true}}
 
+// client returns a client of the third node. The live reader uses another one, the second.
 func (d *scenario) client() (*client.Client, error) {
 	return client.New(client.Config{Servers: []string{d.nodes[2].URL()}, RetryFor: electionTime})
 }
@@ -41,12 +42,16 @@ func (d *scenario) checkTakeover(ctx context.Context, run event.RunID, first, se
 			role = ""
 		}
 	}
+	// The field did has a host's last report of each kind. The reports of the plan and the reply contain the model's text.
 	if want := []string{firstUserMessage, first.did[didPlan].Text, toolResult, second.did[didReply].Text}; !slices.Equal(got, want) {
 		return fmt.Errorf("the transcript of run %s is not %q", run, want)
 	}
+	// The second host must not plan again. If the first host had begun its reply, the tool had finished, and must not run
+	// again either. The method has returns a function, which tells whether the host has sent such a report.
 	if second.has(didPlan)() || first.has(didReply)() && second.has(didTool)() {
 		return fmt.Errorf("%s has repeated a finished step", second.name)
 	}
+	// d.read has the events that the live reader has got.
 	fmt.Fprintf(d.out, "\n  %s: no finished step ran twice; %s read live, each once and in order\n", d.gutter.good("one conversation"), cli.Plural(uint64(len(d.read)), "event"))
 	return nil
 }
@@ -123,6 +128,6 @@ func (d *scenario) heading(text string) {
 
 // say prints a line about a host.
 func (d *scenario) say(who, what string) {
-	d.screen.Interrupt()
+	d.screen.Interrupt() // ends the line that the reader is printing
 	fmt.Fprintf(d.out, "  %s  %s\n", d.gutter.bold(who), cli.OneLine(what))
 }

@@ -54,10 +54,13 @@ func (w wordings) choose(attempt int) string {
 }
 
 // agent asks its model, runs the tool that the model calls, and asks the model again.
+//
+// The demo kills or pauses a host in a chosen step. On a busy machine, its signal can come after the step's normal end. So
+// the agent stays in that step until its process is killed, or is continued after the pause.
 type agent struct {
-	report  func(hostReport)
-	staysIn string // see [HostCommand]
-	woken   <-chan os.Signal
+	report  func(hostReport) // tells the demo what the agent does
+	staysIn string           // the chosen step: didTool, didReply, or "" for none
+	woken   <-chan os.Signal // gets SIGCONT, which continues a paused process
 }
 
 func (a agent) run(ctx context.Context) error {
@@ -84,20 +87,20 @@ func (a agent) run(ctx context.Context) error {
 	return err
 }
 
-// streamReply is a call of the model. It streams a message word by word.
-func (a agent) streamReply(ctx context.Context, s *steps.Step, did string, w wordings) error {
+// streamReply is a call of the model. It streams a message word by word. step is didPlan or didReply.
+func (a agent) streamReply(ctx context.Context, s *steps.Step, step string, w wordings) error {
 	text := w.choose(s.Attempt)
-	a.report(hostReport{Did: did, Attempt: s.Attempt, Text: text})
+	a.report(hostReport{Did: step, Attempt: s.Attempt, Text: text})
 	for word := range strings.SplitAfterSeq(text, " ") {
 		if err := sleep.For(ctx, wordTime); err != nil {
 			return err
 		}
 		s.Text(word)
 	}
-	return a.awaitStepEnd(ctx, did)
+	return a.awaitStepEnd(ctx, step)
 }
 
-// awaitStepEnd returns when a step may end. On a busy machine, the signal of the demo can come later than the step's normal end.
+// awaitStepEnd waits for SIGCONT if the agent must stay in this step. In any other step, it returns at once.
 func (a agent) awaitStepEnd(ctx context.Context, step string) error {
 	if step != a.staysIn {
 		return nil

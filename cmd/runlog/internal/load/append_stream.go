@@ -19,8 +19,8 @@ type Stream struct {
 	conn net.Conn
 
 	mu      sync.Mutex
-	out     []byte // lines to send
-	writers []chan error
+	out     []byte       // lines to send
+	writers []chan error // by the writer's number: gets the result of its append
 	ended   error
 	wake    chan struct{}
 	running sync.WaitGroup
@@ -32,12 +32,13 @@ func OpenStream(addr string) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
+	// secure.header is the Authorization line for a secure cluster, or empty.
 	if _, err := fmt.Fprintf(conn, "POST /v1/append HTTP/1.1\r\nHost: %s\r\n%sContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n", addr, secure.header); err != nil {
 		conn.Close()
 		return nil, err
 	}
-	silent := time.AfterFunc(ioTimeout, func() { conn.Close() })
-	defer silent.Stop()
+	headerTimeout := time.AfterFunc(ioTimeout, func() { conn.Close() })
+	defer headerTimeout.Stop()
 	resp, err := http.ReadResponse(bufio.NewReaderSize(conn, 64<<10), nil)
 	if err == nil && resp.StatusCode != http.StatusOK {
 		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status is enough if this fails
@@ -122,6 +123,7 @@ func (s *Stream) receive(responses *bufio.Reader) {
 		if len(line) == 1 {
 			continue // a heartbeat
 		}
+		// A success is {"id":7,"firstOffset":…}. Any other line fails its writer's append, or the stream if it has no id.
 		id, rest, _ := bytes.Cut(bytes.TrimPrefix(line, []byte(`{"id":`)), []byte(","))
 		n, err := strconv.Atoi(string(id))
 		if err != nil {
