@@ -16,7 +16,10 @@ import (
 // Deleted content normally leaves the bucket within two maintenance rounds, which are hours apart. With `runlog erase --wait`, an
 // operator asks the leader to erase it at once, and polls the progress. This file has the request, the leader's queue of such
 // requests, and the erasure itself. Deleted content can be in packs, and in the backup: in its bases (copies of the state) and its
-// log objects (ranges of Raft entries).
+// log objects (ranges of Raft entries). A pack is an object with the events of many ended runs.
+//
+// The methods belong to three types that embed each other: [leader] lasts for a Raft term, [session] while that leader writes
+// to the bucket, and [rounds] does the session's maintenance.
 
 // erasureRequest asks the leader whether the deletions up to Index have left the bucket. With Start, it erases them now.
 type erasureRequest struct {
@@ -42,10 +45,10 @@ func blocked(why string) event.ErasureProgress {
 	return event.ErasureProgress{State: event.ErasureBlocked, Detail: why}
 }
 
-// erasureQueue are the requests of one term for an erasure ahead of the rounds. The next leader gets them again, because
-// the client repeats them.
+// erasureQueue has the requests to erase at once that a leader has got in its term. It is not stored. The next leader gets the
+// requests again, because the client repeats them.
 type erasureQueue struct {
-	arrived chan struct{} // capacity 1
+	arrived chan struct{} // signals a new request. Its capacity is 1
 	serving atomic.Bool   // an attempt is running
 
 	mu           sync.Mutex
@@ -56,14 +59,15 @@ type erasureQueue struct {
 // serve calls erase if a request is not done yet. erase returns the index up to which the deletions have left the bucket.
 // After an error the requests are dropped, because each attempt writes bases. So it is repeated only while a client waits.
 func (e *erasureQueue) serve(erase func() (index uint64, err error)) error {
+	// Clear the signal, because this call serves all requests so far.
 	select {
 	case <-e.arrived:
 	default:
 	}
 	e.mu.Lock()
-	open := e.wanted > e.done
+	pending := e.wanted > e.done
 	e.mu.Unlock()
-	if !open {
+	if !pending {
 		return nil
 	}
 	e.serving.Store(true)
@@ -166,7 +170,7 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 	if err := r.compareListing(ctx); err != nil {
 		return 0, err
 	}
-	deleted := r.State.LogTime()
+	deletedUpTo := r.State.LogTime()
 	// The flags r.rewrite and r.erase mark steps of a round as due. rewriteStale replaces the packs that have deleted runs.
 	r.rewrite = true
 	if err := r.rewriteStale(ctx); err != nil {
@@ -175,21 +179,22 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 	if err := r.replaceBackup(ctx); err != nil {
 		return 0, err
 	}
-	// A leader that was killed a moment ago can have left a part of an object. This leader's own writes from before began have
-	// ended: the steps above have waited for them.
+	// A leader that was killed a moment ago can have left an unfinished upload. If this node may still write to the bucket, it
+	// drops all uploads from before began. None of them is its own, because the steps above have waited for those.
 	if err := r.mayWrite(ctx); err != nil {
 		return 0, err
 	}
 	r.dropUnfinished(ctx, began)
+	// eraseOld deletes the replaced packs, which the backup does not need any more.
 	if err := stepIfDue(ctx, &r.erase, r.eraseOld); err != nil {
 		return 0, err
 	}
-	return index, r.checkPacks(ctx, deleted)
+	return index, r.checkPacks(ctx, deletedUpTo)
 }
 
 // replaceBackup writes bases and deletes old objects, until the backup has nothing from before the present state.
 func (r *rounds) replaceBackup(ctx context.Context) error {
-	r.erase = true
+	r.erase = true // makes eraseOld due, also if no base is needed
 	// Status().Erased is the index up to which no object of the backup has deleted content. The backup keeps its two newest bases,
 	// so it takes two new ones until the old content can be pruned.
 	for index, bases := r.State.Applied(), 0; r.backup.Status().Erased < index; bases++ {
@@ -206,16 +211,17 @@ func (r *rounds) replaceBackup(ctx context.Context) error {
 	return nil
 }
 
-// checkPacks returns an error if one of the cluster's own packs can have content that was deleted up to a log time.
-func (s *session) checkPacks(ctx context.Context, deleted event.Time) error {
-	if oldest, pending := s.State.Archive().OldestErasure(); !pending || oldest > deleted {
+// checkPacks returns an error if one of the cluster's own packs can have content that was deleted up to a log time. Packs that a
+// restore has inherited from an earlier cluster do not count.
+func (s *session) checkPacks(ctx context.Context, deletedUpTo event.Time) error {
+	if oldest, pending := s.State.Archive().OldestErasure(); !pending || oldest > deletedUpTo {
 		// No deletion up to that time is pending. The packs are not examined then, because a damaged pack still counts as stale
 		// after its deleted runs were overwritten with zeros.
 		return nil
 	}
 	return s.State.EachPack(ctx, func(pack fsm.Pack) error {
 		// StaleSince is when the first of the pack's runs was deleted or changed. 0: none was.
-		if pack.StaleSince != 0 && pack.StaleSince <= deleted && !s.inherited(&pack) {
+		if pack.StaleSince != 0 && pack.StaleSince <= deletedUpTo && !s.inherited(&pack) {
 			return fmt.Errorf("%s can still have deleted content", packPath(pack.ID))
 		}
 		return nil

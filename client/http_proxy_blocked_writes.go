@@ -14,6 +14,9 @@ import (
 // A proxy can reject one write for good: because of its size, or because a firewall objects to its content. A host that
 // retries would then never get on. This file detects such a write, and turns the rejection into the refusal too_large.
 //
+// A proxy response is one that does not come from runlog. It is "lasting" if it will probably come again, as a 403 or a 413
+// does, and a 502 does not.
+//
 // A refusal promises that nothing was written, but an earlier attempt may have passed the proxy. So the client first asks
 // a node about the write, with a request that does not have its content. That request is the look-up. There is one for appends
 // (http_proxy_blocked_appends.go), and one for the calls that create child runs (http_proxy_blocked_calls.go).
@@ -58,8 +61,8 @@ type blockedWrite struct {
 	rejections     *streak // the proxy responses in a row. It is nil if the last call has ended in another way
 	status         int     // of the last proxy response
 	outcomeUnknown bool    // an attempt may have been carried out
-	// rejection is set if a look-up has failed, and must be repeated. Until it succeeds, the write itself is not sent
-	// again, because the failed look-up may have stored a fence under the write's sequence number.
+	// rejection is set if a look-up has failed, and must be repeated. Until it succeeds, the write itself is not sent again.
+	// The reason is that the look-up of an append can store a placeholder event, which uses up the append's sequence number.
 	rejection error
 }
 
@@ -110,7 +113,8 @@ func (g *proxyGuard) send(s *servers, w guardedWrite) error {
 	}
 	err := w.send()
 	known = g.record(w.body, known, err)
-	if limit, isOver := errors.AsType[overLimit](err); isOver { // that is final at once, without the wait for blockedAfter
+	// The proxy at each address has said that the request is too large. That is final, without the wait for blockedAfter.
+	if limit, isOver := errors.AsType[overLimit](err); isOver {
 		return g.resolveRejection(s, w, known, proxyRefusal{status: limit.Status, response: limit.Problem})
 	}
 	return err
@@ -122,6 +126,7 @@ func (g *proxyGuard) resolveRejection(s *servers, w guardedWrite, b blockedWrite
 	b.rejection = nil
 	switch {
 	case isLookUpResult(err):
+		// A node has responded, so err is the result of the write.
 	case !b.outcomeUnknown && isLasting(asProxyResponse(err)):
 		// The proxy rejects the look-up, too. But no attempt can have passed it, so nothing was written.
 		err = rejection
@@ -138,8 +143,8 @@ func (g *proxyGuard) resolveRejection(s *servers, w guardedWrite, b blockedWrite
 	return err
 }
 
-// isLookUpResult reports whether a node has responded to a look-up: the write is stored, or it is not, or a child may still be
-// created.
+// isLookUpResult reports whether a node has responded to a look-up. The write is then stored (nil), or it is not
+// ([proxyRefusal]), or it is a call whose earlier attempt can still arrive and create a child run ([ErrCallInDoubt]).
 func isLookUpResult(err error) bool {
 	return err == nil || errors.As(err, new(proxyRefusal)) || errors.Is(err, ErrCallInDoubt)
 }

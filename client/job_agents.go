@@ -14,7 +14,7 @@ import (
 
 const agentsPath = "/v1/agents"
 
-// Agents lists each agent that has open runs, a live host or settings. The runs without a name are the agent "".
+// Agents lists each agent that has open runs, a live host or settings. Runs that name no agent are listed under the name "".
 //
 // Until all nodes support the settings of agents, the error is [ErrUpgradePending]. This also holds for SetAgent and PauseAgents.
 func (c *operator) Agents(ctx context.Context) (event.AgentList, error) {

@@ -8,9 +8,10 @@ import "unicode/utf8"
 // CodeHostLost is the code of the RUN_ERROR that the cluster writes for a lost host.
 const CodeHostLost = "host_lost"
 
-// Closers returns the events with which the cluster ends a run at p. They close what is open, in an order that standard
-// AG-UI clients accept. Each tool call without a result gets one that says it was interrupted. The terminal event comes
-// last. The result depends only on the arguments. It must stay stable, because a replayed log must give the same bytes.
+// Closers returns the events with which the cluster ends a run. p says which messages, calls, steps and subagents (the spans)
+// are open. The events close them in an order that standard AG-UI clients accept. Each tool call without a result gets one
+// that says it was interrupted. The terminal event comes last. The result depends only on the arguments. It must stay
+// stable, because a replayed log must give the same bytes.
 //
 // With StatusLost, the terminal event is RUN_ERROR with [CodeHostLost]. With StatusCancelled, it is RUN_FINISHED with
 // outcome cancelled. With StatusFailed, it is RUN_ERROR with [CodeTooManyTakeovers]. With StatusCompleted, it is a plain
@@ -41,7 +42,8 @@ func TimeoutClosers(p *Progress, run RunID, thread ThreadID) []Event {
 	return c.events
 }
 
-// DivergedClosers is [Closers] for a run that no host can follow. The terminal event is RUN_ERROR with [CodeStepsDiverged].
+// DivergedClosers is [Closers] for a run that no host can continue, because the agent's steps differ from the stored step
+// records. The terminal event is RUN_ERROR with [CodeStepsDiverged].
 func DivergedClosers(p *Progress, run RunID, thread ThreadID, message string) []Event {
 	c := closeSpans(p, run, thread, CodeStepsDiverged)
 	c.add(Header{Type: TypeRunError}, `"message":`, quote(message), `,"code":"`+CodeStepsDiverged+`"`)
@@ -71,12 +73,13 @@ func closeSpans(p *Progress, run RunID, thread ThreadID, reason string) (c close
 	return c
 }
 
-// add appends an event. Its JSON consists of its type and the given fields.
-func (c *closers) add(h Header, fields ...string) {
+// add appends an event. Its JSON consists of its type, the given pieces of JSON, and h.Lane, which is the id of the subagent
+// that the event belongs to, if there is one.
+func (c *closers) add(h Header, pieces ...string) {
 	raw := append([]byte(`{"type":"`), h.Type.String()...)
 	raw = append(raw, `",`...)
-	for _, m := range fields {
-		raw = append(raw, m...)
+	for _, piece := range pieces {
+		raw = append(raw, piece...)
 	}
 	if h.Lane != "" {
 		raw = append(raw, `,"subagentRunId":`...)
@@ -85,7 +88,8 @@ func (c *closers) add(h Header, fields ...string) {
 	c.events = append(c.events, Event{Raw: append(raw, '}'), Header: h})
 }
 
-// messages ends messages, reasoning and calls with explicit START events. Chunk streams end by themselves.
+// messages ends the text messages and the reasoning that began with a START event. Those that came as *_CHUNK events
+// (Chunked) end by themselves.
 func (c *closers) messages(p *Progress) {
 	for _, kind := range []struct {
 		span SpanKind

@@ -6,7 +6,9 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the binary encoding of timeouts and deferred children, in commands and in the result of a claim.
+// This file has the binary encoding of timeouts and deferred children, in commands and in the result of a claim. A deferred child
+// is a run that starts when the run that has created it, its caller, has ended with one of the given statuses. In names, "ending"
+// stands for these features together: see [Ending].
 
 func (c TimeOut) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeTimeOut(w *wireDecoder) Command { return TimeOut{Run: RunID(w.Text())} }
@@ -31,10 +33,11 @@ func (c *CreateRun) appendEnding(dst []byte) []byte {
 	return w.B
 }
 
+// decodeCreateEndingRun reads the fields of the previous kind, [KindCreateSignedRun], and then those of appendEnding.
 func decodeCreateEndingRun(w *wireDecoder) Command {
 	c := decodeCreateSignedRun(w).(CreateRun)
 	c.SentAt, c.TimeoutMs, c.DeferOn, c.Force = Time(w.Varint()), w.Varint(), StatusSet(w.Byte()), w.Flag()
-	for range w.Count(9) {
+	for range w.Count(9) { // an encoded child has at least 9 bytes
 		child := DeferredChild{Run: RunID(w.Text())}
 		w.event(&child.Started)
 		child.Agent, child.Limit = AgentName(w.Text()), Limit{Key: w.Text(), Max: int(w.Varint())}
@@ -44,10 +47,12 @@ func decodeCreateEndingRun(w *wireDecoder) Command {
 	return c
 }
 
+// hasCallerStatus reports whether a claim has got a deferred child. Its host must learn with which status the caller has ended.
 func (c *ClaimResult) hasCallerStatus() bool {
 	return slices.ContainsFunc(c.Runs, func(r Claimed) bool { return r.CallerStatus != "" })
 }
 
+// appendCallerStatuses appends one status for each claimed run. It is empty for a run that is not a deferred child.
 func appendCallerStatuses(dst []byte, c *ClaimResult) []byte {
 	for _, r := range c.Runs {
 		dst = encoding.AppendBytes(dst, r.CallerStatus)
@@ -55,6 +60,7 @@ func appendCallerStatuses(dst []byte, c *ClaimResult) []byte {
 	return dst
 }
 
+// callerStatuses reads what appendCallerStatuses has written into the runs of c, and returns c.
 func (w *wireDecoder) callerStatuses(c *ClaimResult) *ClaimResult {
 	for i := range c.Runs {
 		c.Runs[i].CallerStatus = Status(w.Text())

@@ -57,7 +57,7 @@ func CheckPack(p Pack, content io.Reader) error {
 	return nil
 }
 
-// FillPack reports whether a pack consists only of its header and these blocks.
+// FillPack reports whether these blocks fill the pack, so that it has nothing else but its header. It changes nothing.
 func FillPack(blocks []Block, p Pack) bool {
 	size := int64(len(stored.PackMagic))
 	for _, b := range blocks {
@@ -68,6 +68,8 @@ func FillPack(blocks []Block, p Pack) bool {
 
 // BlankPack returns a copy of a pack's content that has zeros outside of its header and the given blocks. The kept blocks
 // stay at their offsets. It also accepts a damaged content, which is shorter or longer than the pack should be.
+//
+// This is how deleted runs are erased from a damaged pack, which cannot be rewritten.
 func BlankPack(content []byte, keep []Block) []byte {
 	blanked := make([]byte, len(content))
 	copy(blanked, content[:min(len(content), len(stored.PackMagic))])

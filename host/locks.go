@@ -4,8 +4,8 @@ import "context"
 
 // This file has the two kinds of locks of a session that cannot be a [sync.Mutex].
 
-// channelMutex is a mutex whose holder sends requests to the cluster. It is a channel, because a goroutine that waits for a
-// [sync.Mutex] stops the virtual time of a test, and the request may need that time.
+// channelMutex is a mutex whose holder sends requests to the cluster. It is a channel because of tests with testing/synctest.
+// Their fake clock does not advance while a goroutine waits for a [sync.Mutex], and the holder's request may wait for a timer.
 type channelMutex chan struct{}
 
 func newChannelMutex() channelMutex { return make(channelMutex, 1) }

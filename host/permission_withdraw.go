@@ -9,8 +9,9 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-// A turn that has raised an interrupt waits for a decision (permission_request.go). This file ends that wait if the decision is no
-// longer needed, because the agent has gone on, or if it will never come, because the session continues in another turn.
+// A turn is the agent's work on one prompt. If the agent requests a permission, the turn ends its run with an interrupt, and
+// waits for a decision, which begins the turn's next run (permission_request.go). This file ends that wait if the decision is
+// no longer needed, because the agent has gone on, or if it will never come, because the session continues in another turn.
 
 // cancelInterrupt resumes an open interrupt with "cancelled", because the agent no longer waits for it.
 func (t *turn) cancelInterrupt(request *permissionRequest) {
@@ -20,6 +21,7 @@ func (t *turn) cancelInterrupt(request *permissionRequest) {
 	if !open {
 		return
 	}
+	// The interrupt can be resumed only when the run that has raised it is in the log.
 	select {
 	case <-request.stored:
 	case <-t.ctx.Done():
@@ -30,8 +32,8 @@ func (t *turn) cancelInterrupt(request *permissionRequest) {
 	}
 }
 
-// withdrawInterrupt finds the run to which the end of a turn is written, if no run was open when the agent responded. err is the
-// error of the agent's response.
+// withdrawInterrupt is called if the agent finishes its turn while the turn has no open run. It returns a run to which the end
+// of the turn can be written. err is the error of the agent's response.
 //
 // Usually an interrupt is open then. withdrawInterrupt cancels it, which creates a resuming run, and waits until this turn has
 // got that run. It returns nil if there will be no such run. That is so if the turn was left to another host, or if this host stops.
@@ -39,18 +41,19 @@ func (t *turn) cancelInterrupt(request *permissionRequest) {
 func (t *turn) withdrawInterrupt(err error) *heldRun {
 	for {
 		t.mu.Lock()
-		request, left := t.openRequest, t.closed
+		request, wasClosed := t.openRequest, t.closed // a closed turn takes no more runs
 		t.agentFinished = true
+		// The connection to the agent has ended, although the agent was not asked to stop.
 		agentDied := errors.Is(err, jsonrpc.ErrClosed) && !t.stopped
 		t.closed = t.closed || agentDied || t.host.ctx.Err() != nil
-		over := t.closed
-		run := t.session.detach()
+		isClosed := t.closed
+		run := t.session.detach() // the open run, if a decision has brought one by now
 		t.mu.Unlock()
 		// The turn was given up before this pass (see giveUp), so its pending updates belong to no run.
-		if left {
+		if wasClosed {
 			t.session.dropPending()
 		}
-		if run != nil || over || request == nil {
+		if run != nil || isClosed || request == nil {
 			return run
 		}
 		t.cancelInterrupt(request)
@@ -75,8 +78,8 @@ func (t *turn) giveUpIfResumedElsewhere() {
 	if err != nil || i < 0 || state.Interrupts[i].Status == event.InterruptPending {
 		return
 	}
-	by, err := t.host.cfg.Client.Run(t.ctx, state.Interrupts[i].ByRunID, viewNow)
-	elsewhere := by.Ended || by.Lease != nil && by.Lease.Holder != t.host.cfg.Name
+	resuming, err := t.host.cfg.Client.Run(t.ctx, state.Interrupts[i].ByRunID, viewNow)
+	elsewhere := resuming.Ended || resuming.Lease != nil && resuming.Lease.Holder != t.host.cfg.Name
 	if err == nil && elsewhere && t.openInterrupt() == interrupt {
 		t.giveUp()
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file turns a client's session/prompt into a run, which run_create.go then creates.
+// This file handles a client's session/prompt. It checks that the session's thread is free, and describes the run for the prompt,
+// which run_create.go then creates. A turn is the agent's work on one prompt. In a background turn, it works without a prompt.
 
 // backgroundTurnMaxWait is how long a prompt waits for the end of a background turn.
 const backgroundTurnMaxWait = 5 * time.Second
@@ -27,36 +28,39 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 	if json.Unmarshal(prompt, &blocks) != nil || len(blocks) == 0 || !m.IsRequest() {
 		return &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: "a prompt needs an id, and a list with at least one content block"}
 	}
-	if p := h.agent.running(); p != nil {
-		if err := p.capabilities.CheckPrompt(prompt); err != nil {
+	if agentProcess := h.agent.running(); agentProcess != nil {
+		if err := agentProcess.capabilities.CheckPrompt(prompt); err != nil {
 			return err
 		}
 	}
 	id := runID(s.id, m.connection, m.ID)
-	// The reservation ends a background turn, in which the agent works without a prompt. The gate keeps other requests of this host
-	// out between the read of the thread and the creation of the run.
+	// reserveSession ends a background turn, and prevents a new one until this function returns. The mutex s.gate keeps other
+	// requests of this host out between the read of the thread and the creation of the run.
 	defer h.reserveSession(s)()
 	s.gate.Lock()
 	defer s.gate.Unlock()
-	stored, state, err := h.readForPrompt(ctx, s, id)
+	sessionRecord, state, err := h.readForPrompt(ctx, s, id)
 	if err != nil {
 		return err
 	}
-	n := client.NewRun{RunID: id, ThreadID: s.id, OnBusy: "reject"}
+	newRun := client.NewRun{RunID: id, ThreadID: s.id, OnBusy: "reject"}
 	// If the client has sent this request before, the newest run is this very run, and must not become its own parent.
 	if state.newest() != id {
-		n.ParentRunID = state.newest()
+		newRun.ParentRunID = state.newest()
 	}
-	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	job := task{prompt: prompt, record: &stored, needsNoCleanup: h.endedCleanly(s, state.last())}
-	joined, err := h.start(n, job)
+	// The signature shows that a host has created the run.
+	newRun.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
+	job := task{prompt: prompt, record: &sessionRecord, needsNoCleanup: h.endedCleanly(s, state.last())}
+	// joined says that the run existed already. Usually the client has then sent the same request again.
+	joined, err := h.start(newRun, job)
 	if !joined || err != nil {
 		return err
 	}
-	return h.checkSameRequest(ctx, id, n.Input)
+	return h.checkSameRequest(ctx, id, newRun.Input)
 }
 
-// readForPrompt reads the session's record and prepares its thread, both at the same time.
+// readForPrompt reads the session's record, which has what a host needs to open the session again. At the same time, it prepares
+// the session's thread.
 func (h *endpoint) readForPrompt(ctx context.Context, s *session, id event.RunID) (record, threadState, error) {
 	var stored record
 	loaded := make(chan error, 1)
@@ -71,8 +75,8 @@ func (h *endpoint) readForPrompt(ctx context.Context, s *session, id event.RunID
 }
 
 // endedCleanly reports whether the last turn has left no unfinished tool calls, so that the host need not read its events again.
-// That is so if the turn has completed. It is also so after a stop, if the same process of the agent is still running: that process
-// got the stop, and knows which calls it has cut off.
+// That is so if the turn has completed (completesTurn). It is also so after a stop (endsTurn), if the same process of the agent
+// is still running: that process got the stop, and knows which calls it has cut off.
 func (h *endpoint) endedCleanly(s *session, last event.Run) bool {
 	return completesTurn(last) || endsTurn(last) && s.sawLastTurn(h.agent.running())
 }

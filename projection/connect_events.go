@@ -15,7 +15,11 @@ import (
 // were sent. Joined adds what is missing and removes what the client cannot accept. It also replaces ids that are used
 // again by the ids that the snapshot has; see [Names]. The snapshot is the MESSAGES_SNAPSHOT that the client got when it joined.
 //
-// A method corrects an event by parsing the changed JSON into the same f.
+// Messages, calls, steps and subagents are spans: they have a start and an end event. A stream is a message or call that comes
+// as *_CHUNK events instead. Each agent or subagent has at most one open stream.
+//
+// The private methods get the current event as f, an [eventFields]. To correct the event, they build new JSON and call f.parse
+// with it. So the caller's f changes, too.
 type Joined struct {
 	names       Names
 	run, thread string // JSON strings
@@ -35,10 +39,11 @@ func Join(run event.RunID, thread event.ThreadID, transcript Fold) *Joined {
 // be nothing, or other events before it.
 func (j *Joined) Event(raw []byte) [][]byte { return j.Tell(j.names.Event(raw)) }
 
-// Named returns an event of the run with the ids that the snapshot uses.
+// Named does the first half of [Joined.Event]. It returns an event of the run with the ids that the snapshot uses.
 func (j *Joined) Named(raw []byte) []byte { return j.names.Event(raw) }
 
-// Tell returns what to send to the client for an event that already has the ids of the snapshot.
+// Tell does the second half of [Joined.Event]. It returns what to send to the client for an event that already has the ids of
+// the snapshot.
 func (j *Joined) Tell(raw []byte) [][]byte { return j.convert(raw, true) }
 
 // synthesize returns what to send to the client for an event that the run does not have.
@@ -83,39 +88,39 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 // not open: see [Joined.substitute].
 func (j *Joined) pairUp(f *eventFields) [][]byte {
 	var before [][]byte
-	v := &j.client
+	client := &j.client
 	switch f.typ {
 	case event.TypeRunStarted:
-		if v.started {
+		if client.started {
 			return j.substitute(f)
 		}
-		v.started = true
+		client.started = true
 		f.parse(j.withRunIDs(f))
 	// The client accepts the end of a run only if nothing is open.
 	case event.TypeRunFinished:
-		for _, end := range v.endEvents() {
+		for _, end := range client.endEvents() {
 			before = append(before, j.synthesize(end)...)
 		}
 		f.parse(j.withRunIDs(f))
 	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk:
 		return j.chunk(f)
 	case event.TypeTextMessageStart, event.TypeReasoningMessageStart, event.TypeReasoningStart, event.TypeToolCallStart:
-		if v.isOpen(f) {
+		if client.isOpen(f) {
 			return j.substitute(f)
 		}
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent:
-		if !v.isOpen(f) {
-			if !v.hasMessage(f) {
+		if !client.isOpen(f) {
+			if !client.hasMessage(f) {
 				return j.substitute(f)
 			}
 			before = j.synthesize(restartEvent(f)) // more text of a message that has ended
 		}
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeReasoningEnd, event.TypeToolCallEnd:
-		if v.spans.open[keyOfSpan(f)] == nil {
+		if client.spans.open[keyOfSpan(f)] == nil {
 			return j.substitute(f)
 		}
 	case event.TypeToolCallArgs:
-		if !v.isOpen(f) {
+		if !client.isOpen(f) {
 			return j.substitute(f)
 		}
 	// The transcript ignores some results, such as that of a withdrawn call. The client must not get them either.
@@ -124,39 +129,39 @@ func (j *Joined) pairUp(f *eventFields) [][]byte {
 			return j.substitute(f)
 		}
 	case event.TypeStepStarted, event.TypeStepFinished, event.TypeSubagentStarted, event.TypeSubagentFinished, event.TypeSubagentError:
-		if !v.admitStepOrSubagent(f) {
+		if !client.admitStepOrSubagent(f) {
 			return j.substitute(f)
 		}
 	}
-	return append(before, v.apply(f))
+	return append(before, client.apply(f))
 }
 
 // chunk corrects a chunk so that it matches the client's stream. It returns the chunk, and the events that must come before it.
 func (j *Joined) chunk(f *eventFields) (out [][]byte) {
-	v := &j.client
+	client := &j.client
 	sender := string(f.key(fSubagent))
-	// The first chunk of this sender's stream was given to another agent: see [clientState.correctChunkOwner]. A later chunk without an id
-	// would not find that stream, so it gets the stream's id instead of its subagentRunId.
-	if id, ok := v.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
+	// The first chunk of this sender's stream was given to another agent: see [clientState.correctChunkOwner]. A later chunk
+	// without an id would not find that stream. So it loses its subagentRunId, and gets idField, such as "messageId":"m1".
+	if idField, ok := client.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
 		raw := withoutFields(f.raw, "subagentRunId")
-		f.parse(slices.Concat(raw[:len(raw)-1], []byte(","+id+"}")))
+		f.parse(slices.Concat(raw[:len(raw)-1], []byte(","+idField+"}")))
 	}
 	if f.has(fMessageID) || f.has(fToolCallID) {
 		key := keyOfSpan(f)
-		if v.spans.open[key] != nil { // a span with a START event continues as chunks
-			for _, end := range v.endEvents(key) {
+		if client.spans.open[key] != nil { // a span with a START event continues as chunks
+			for _, end := range client.endEvents(key) {
 				out = append(out, j.synthesize(end)...)
 			}
 		}
-		v.correctChunkOwner(f, key, sender)
+		client.correctChunkOwner(f, key, sender)
 	}
-	s := v.chunks.apply(f)
+	result := client.chunks.apply(f)
 	// The client could not assign the chunk to a stream, so it is dropped.
-	if s.reject {
+	if result.reject {
 		return out
 	}
 	// The client stops at a later chunk whose fields differ from those of the first one.
-	if !s.start && !s.stream.matchesFirstChunk(f) {
+	if !result.start && !result.stream.matchesFirstChunk(f) {
 		f.parse(withoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
 	}
 	return append(out, f.raw)
@@ -180,8 +185,9 @@ func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender stri
 	}
 }
 
-// substitute returns what a client gets instead of an event that it cannot accept. This is usually nothing. But if the
-// event would end a stream of chunks, the client gets another event that ends it.
+// substitute returns what a client gets instead of an event that it cannot accept. This is usually nothing. But in AG-UI, a
+// stream of chunks has no end event: it ends when another event follows. If the dropped event would have ended a stream, the
+// client gets a harmless event that does so.
 func (j *Joined) substitute(f *eventFields) (out [][]byte) {
 	for _, stream := range slices.Clone(j.client.chunks.open) {
 		// A RUN_STARTED would end all streams, a SUBAGENT_STARTED none, and any other event that of its own agent.
@@ -232,11 +238,13 @@ func addMissingFields(raw, object []byte, wanted []defaultField) []edit {
 // parseRepaired parses an event at which the client would stop. It keeps only the fields that the client needs, and reports
 // whether the client can then read the event.
 func (f *eventFields) parseRepaired(raw []byte) bool {
+	// Drop an event that does not say what it is about. But the run's start and end must reach the client in any case.
 	if !f.parse(raw) && f.typ != event.TypeRunStarted && f.typ != event.TypeRunFinished && f.typ != event.TypeRunError {
 		return false
 	}
 	b := append([]byte(`{"type":"`), f.typ.String()...)
 	b = append(b, '"')
+	// Copy the fields that identify the event: its ids, its names and its role. The switch adds the content.
 	for _, m := range startFields {
 		b = appendField(b, m.name, string(f.get(m.n)))
 	}
@@ -249,7 +257,7 @@ func (f *eventFields) parseRepaired(raw []byte) bool {
 		b = appendField(b, "message", string(message))
 	// Keep the interrupts if they can be made valid. Otherwise the event has no outcome.
 	case event.TypeRunFinished:
-		if with := appendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(with, '}')) {
+		if withOutcome := appendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(withOutcome, '}')) {
 			return true
 		}
 	case event.TypeMessagesSnapshot:

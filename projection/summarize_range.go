@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// In a long chat, a model writes a summary that replaces the older messages in later prompts. This file decides whether a new summary
-// is due, and which messages it covers. It divides the conversation into parts, which are about one turn each. A summary covers the
-// oldest parts, and never the newest one.
+// In a long chat, a model writes a summary that replaces the older messages in later prompts. A [ShortConversation] is the chat
+// after that replacement. This file decides whether a new summary is due, and which messages it covers. It divides the
+// conversation into parts, which are about one turn each. A summary covers the oldest parts, and never the newest one.
 
 // SummaryLimits says when a conversation needs a summary.
 type SummaryLimits struct {
@@ -17,8 +17,8 @@ type SummaryLimits struct {
 	KeepChars int
 }
 
-// NextSummary returns what the next summary must cover, or nil if none is due. The JSON object has two fields: "before" is for the
-// event of the summary, and "messages" for the model that writes it.
+// NextSummary returns what the next summary must cover, or nil if none is due. The JSON object has two fields. "before" is the id
+// of the first message that is not covered, for the event of the summary. "messages" is for the model that writes it.
 func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	if limits.AboveChars == 0 {
 		return nil
@@ -27,6 +27,7 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	if len(parts) < 2 || endsWithResult(parts[len(parts)-1]) {
 		return nil
 	}
+	// There are two sets of rules. weighed selects the newer one.
 	cover := coverAsEnvelope
 	if s.weighed {
 		cover = s.cover
@@ -45,13 +46,16 @@ const keptFileBytes = maxFileBytes / 2
 // cover returns how many parts the next summary covers, and their messages for the model that writes it. covered is 0 if no summary
 // is due. One is due if the conversation has too many characters, or too many bytes in files.
 func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
+	// Some tool results have their files encoded in a string. Decode them, in parts itself, so that they are measured as files.
 	for _, part := range parts {
 		for i, m := range part {
 			part[i] = withResultParts(m)
 		}
 	}
+	// w measures messages as a prompt in OpenAI's format would have them, but counts the files of any format.
 	w := promptSizer{providerWriter: providerWriter(EnvelopeOpenAI), anyFormat: true}
 	fileBytes := func(part []*message) int {
+		// A message without content, or with only a text, has no files.
 		if !slices.ContainsFunc(part, func(m *message) bool { return m.kind > contentText }) {
 			return 0
 		}
@@ -61,17 +65,20 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 	if withinLimit == len(parts) && countFitting(slices.All(parts), maxFileBytes, fileBytes) == len(parts) {
 		return 0, nil
 	}
+	// Count the newest parts that stay outside of the summary.
 	keptByChars := countFitting(slices.Backward(parts), limits.KeepChars, sumOfGroups(w.chars))
 	keptByFiles := countFitting(slices.Backward(parts), keptFileBytes, fileBytes)
 	kept := max(1, min(keptByChars, keptByFiles))
 	older := parts[:min(withinLimit, len(parts)-kept)]
+	// The input of the summary must fit into one call of the model. And it must end before the first part that an open run can
+	// still change.
 	inOneCall := max(1, countFitting(slices.All(older), limits.AboveChars, inputChars))
 	covered = min(inOneCall, s.countStableParts(parts))
 	return covered, summaryInputOf(slices.Concat(parts[:covered]...)).within(limits.AboveChars)
 }
 
-// coverAsEnvelope is [ShortConversation.cover] for older runs, which keep the rules of [Summarized]. It counts characters as an
-// envelope does, has no budget for files, and does not shorten texts.
+// coverAsEnvelope is [ShortConversation.cover] for older runs, which keep the rules of [Summarized]. It counts characters as in
+// an envelope, the shortened transcript that a new run gets. It has no budget for files, and does not shorten texts.
 func coverAsEnvelope(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
 	w := providerWriter(EnvelopeOpenAI)
 	if covered = fittingChars(w, parts, limits.AboveChars); covered == len(parts) {
@@ -118,6 +125,7 @@ func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
 		cuts = cuts[:len(cuts)-1]
 	}
 	from := 0
+	// Skip the first cut, so that what comes before the first user message is in one part with the first turn.
 	for _, cut := range cuts[min(1, len(cuts)):] {
 		parts, from = append(parts, msgs[from:cut]), cut
 	}
@@ -144,7 +152,8 @@ func fittingChars(w providerMeasure, parts [][]*message, room int) int {
 	return countFitting(slices.All(parts), room, sumOfGroups(w.chars))
 }
 
-// sumOfGroups returns a function that adds up the sizes of a part's message groups.
+// sumOfGroups returns a function that adds up the sizes of a part's message groups. A group is a message with the results of its
+// tool calls.
 func sumOfGroups(size func(messageGroup) int) func(part []*message) int {
 	return func(part []*message) int { return total(groupsWith(part, activityGroup), size) }
 }
@@ -160,10 +169,10 @@ func (m *message) onlyText() *message {
 	for _, c := range m.calls {
 		copied.calls = append(copied.calls, &call{id: c.id, name: c.name, args: c.args})
 	}
-	for _, mark := range m.meta.fields {
-		if mark.value == "true" {
+	for _, metaField := range m.meta.fields {
+		if metaField.value == "true" {
 			copied.meta.set = true
-			copied.meta.add(mark)
+			copied.meta.add(metaField)
 		}
 	}
 	return &copied

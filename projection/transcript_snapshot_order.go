@@ -6,11 +6,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// inSnapshotOrder returns the conversation after a snapshot: its messages in its order, and between them the existing messages
-// that stay although it lacks them.
+// inSnapshotOrder returns the conversation after a MESSAGES_SNAPSHOT. That is the snapshot's messages in the snapshot's order.
+// Between them are the existing messages that the snapshot does not list, but that stay, such as reasoning. omitted decides
+// which ones stay. ids knows from which run each message comes.
 //
-// The published client appends the messages that are new to it. That suits a frontend, which has the user's message before the
-// run begins. But a log can first see that message in the snapshot, after the reply.
+// The published AG-UI client has another rule: it appends the messages that are new to it. That suits a frontend, which has
+// the user's message before the run begins. But a log can first see that message in the snapshot, after the reply.
 func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, ids *uniqueIDs) []*message {
 	var listed []*message
 	positions := make(map[string]int, len(snapshot))
@@ -25,6 +26,7 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, 
 		case m.isFromEnvelope(): // it stands for the message that it repeats
 			m = e.msg
 		case e != nil:
+			// A message from a frontend stays marked as untrusted, even if its copy in the snapshot lacks the mark.
 			m.inheritUntrusted(e.msg)
 		}
 		positions[key] = len(listed)
@@ -83,9 +85,11 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.findTurns(isOld)
 }
 
-// findTurns sets turns. isOld says which messages of the snapshot the conversation has already. A sequence of new messages can begin
-// at each position. turns has the position after the last user message of that sequence. If there is none, it has the position
-// itself. For example, [old, new system, new user, new reply] gives the turns [0, 3, 3, 3, 4].
+// findTurns fills s.turns, which is for a reply that must come after the user message that the snapshot brings. isOld says
+// which messages of the snapshot the conversation has already.
+//
+// If a sequence of new messages begins at position i and has a user message, turns[i] is the position after its last user
+// message. Otherwise turns[i] is i. For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4].
 func (s *snapshotMerge) findTurns(isOld []bool) {
 	s.turns = make([]int, len(s.listed)+1)
 	s.turns[len(s.listed)] = len(s.listed)
@@ -98,8 +102,9 @@ func (s *snapshotMerge) findTurns(isOld []bool) {
 	}
 }
 
-// insertUnlisted returns all messages. An unlisted message stays before its next neighbour. If that is gone or belongs to a later
-// run, it stays after its previous neighbour. If it has begun its run, it also follows the user's message of that run.
+// insertUnlisted returns the listed messages together with the unlisted ones that stay. An unlisted message stays before its
+// next neighbour. If that is gone or belongs to a later run, it stays after its previous neighbour. If it was the first message
+// of the current run, it also comes after the user message that the snapshot brings for that run.
 func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
 	before := make([][]*message, len(s.listed)+1) // the unlisted messages before each position
 	var previous, next *message                   // the previous neighbour is the nearest one that the snapshot has

@@ -113,15 +113,17 @@ func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error
 		}
 		level = min(level, r.status.Level)
 	}
+	// LevelRuns is the first level, so no cluster must be raised to it.
 	if level <= max(a.state.Roster().Level, event.LevelRuns) {
 		return nil
 	}
-	// This command is not proposed like others, because it belongs to the level that it sets.
+	// a.propose would reject this command, because it needs the very level that it sets. So it goes directly to Raft.
 	a.logger.Info("all members support a newer level", "level", level)
 	return a.applyNow(ctx, event.RaiseLevel{Level: level})
 }
 
-// correctClock follows the clocks of the members if they were set during this term.
+// correctClock adjusts the log's clock if the members' clocks disagree with it, for example because they were changed during
+// this term.
 func (a *autopilot) correctClock(ctx context.Context, replies []memberReply) error {
 	lt := a.leadership.leaderTerm.Load()
 	if lt == nil {
@@ -202,19 +204,19 @@ type memberListFile struct {
 // update writes the list if the members have changed.
 func (p *memberListFile) update() {
 	conf, err := configuration(p.raft)
-	now := datadir.Cluster{ClusterID: p.peerIdentity.clusterID()}
-	if err != nil || now.ClusterID == "" || len(conf.Servers) == 0 {
+	current := datadir.Cluster{ClusterID: p.peerIdentity.clusterID()}
+	if err != nil || current.ClusterID == "" || len(conf.Servers) == 0 {
 		return
 	}
 	for _, s := range conf.Servers {
-		now.Members = append(now.Members, datadir.Member{ID: string(s.ID), Raft: string(s.Address)})
+		current.Members = append(current.Members, datadir.Member{ID: string(s.ID), Raft: string(s.Address)})
 	}
-	b, err := json.Marshal(now)
+	b, err := json.Marshal(current)
 	if err == nil && string(b) == p.last {
 		return
 	}
 	if err == nil {
-		err = now.Write(p.dir)
+		err = current.Write(p.dir)
 	}
 	if err != nil {
 		p.logger.Warn("cannot store the list of members", "error", err)

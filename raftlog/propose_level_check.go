@@ -22,7 +22,8 @@ func exceeds(command []byte, level event.Level) bool {
 		c, err := event.DecodeCommand(command)
 		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
 	}
-	// The remaining rules are about old kinds of commands with new content.
+	// The remaining rules are about old kinds of commands with new content. The first two are about the terms of an interrupt:
+	// that only a writer may resume it, and that its decision must have the field "approved".
 	if level < event.LevelRetries && hasInterruptWith(command, event.NeedsKey, func(t event.Terms) bool { return t.NeedsWrite }) {
 		return true // older versions would let everybody resume the interrupt
 	}

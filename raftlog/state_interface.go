@@ -41,13 +41,14 @@ type State interface {
 	KeysChanged() uint64
 	// Export writes a consistent copy of the state for Restore, and returns its index.
 	Export(ctx context.Context, w io.Writer) (index uint64, err error)
-	// WholeRecords reads a run, with the content of step records. [Node.Propose] needs it after an unknown outcome.
+	// WholeRecords reads a run, with the content of step records. If the outcome of an append is unknown, [Node.Propose] uses it
+	// to find out whether the events are in the run.
 	WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// RunHead reads a run, but none of its events. It is needed to say why a lease cannot be renewed.
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	// Leases returns everything that the lessor, the leader's loop for leases, must check: open runs with a lease, a takeover
-	// window or a cancel, those that claims can get, and locks. Runs that cannot be read are returned as errors and do not affect
-	// the others.
+	// Leases returns everything that the lessor, the leader's loop for leases, must check. These are the locks, the runs that
+	// claims can get, and the open runs with a lease, a requested cancel or a takeover window (the time for which a run may lack
+	// a live lease). Runs that cannot be read are returned as errors and do not affect the others.
 	Leases() (views []event.LeaseView, unreadable []error)
 	// OnLease sets a function that gets every change of what Leases returns, and the term of the entry with the change. It is
 	// called on Raft's goroutine before readers can see the change. OnLease is called once, before the first entry. f must
@@ -60,15 +61,16 @@ type State interface {
 	// Overdue returns commands that end expired plain streams, and commands that purge runs after their retention
 	// time, at most limit of each. Runs that cannot be read are returned as errors and do not affect the others.
 	Overdue(limit int) (due []event.Command, unreadable []error)
-	// OverdueWakes returns commands that end wakes of subscriptions after their lease.
+	// OverdueWakes returns a command for each woken consumer of a subscription whose lease has expired.
 	OverdueWakes() []event.LapseWake
 	// DueSchedules returns the commands for at most limit schedules whose time has come. Schedules whose times cannot be
 	// computed are returned as errors and do not affect the others.
 	DueSchedules(limit int) (due []event.Command, unusable []error)
-	// Scrub slowly reads and checks everything that is stored. If it finds damage, the node stops, as always.
+	// Scrub slowly reads and checks everything that is stored. If it finds damage, the node stops, as after any other read.
 	Scrub(ctx context.Context) error
-	// Deletions returns a number that changes whenever the node's files may have got deleted content, before Applied
-	// includes the entry. It is 0 only if they never had any.
+	// Deletions returns a number that changes whenever the node's files may have come to hold content that is deleted. So it
+	// tells when Erase is needed. It changes before Applied includes the deleting entry. It is 0 only if the files never had
+	// such content.
 	Deletions() uint64
 	// Erase returns nil when no file of the state has content that was deleted before the call.
 	Erase(ctx context.Context) error

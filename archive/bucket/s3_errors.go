@@ -42,7 +42,7 @@ func (s *s3) failed(action, key string, err error) error {
 	return fmt.Errorf("%s %s/%s: %w", action, s, key, s.explain(err))
 }
 
-// explain returns err in words for an operator.
+// explain returns err in words for an operator. It returns a [permanentError] for some causes that a retry does not cure.
 func (s *s3) explain(err error) error {
 	server, r := s.core.EndpointURL().Host, responseOf(err)
 	switch {

@@ -119,7 +119,7 @@ func checkPrefix(prefix string) error {
 	return nil
 }
 
-// checkRange returns an error if Get does not accept the range.
+// checkRange returns an error if Get does not accept the range. A negative offset+length means that the sum has overflowed.
 func checkRange(offset, length int64) error {
 	if offset < 0 || length != ToEnd && (length <= 0 || offset+length < 0) {
 		return fmt.Errorf("offset %d with length %d is not a valid range", offset, length)

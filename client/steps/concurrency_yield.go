@@ -14,8 +14,8 @@ import (
 // might never get a host. A run can have two slots: one in the concurrency of its host, and one in the cluster's
 // concurrency limit (event.Limit) with which the run was created.
 type slotYielder struct {
-	x        *execution
-	hostSlot *slot // nil if the program has acquired the run itself
+	x        *execution // this host's work on the run
+	hostSlot *slot      // nil if the program has acquired the run itself
 
 	lock    fifoLock
 	yielded atomic.Bool
@@ -25,7 +25,7 @@ type slotYielder struct {
 func (y *slotYielder) yield() {
 	defer y.lock.acquire()()
 	y.yielded.Store(true) // from now on, a new step waits for the lock
-	// Check again, because a step may have begun since the caller's check.
+	// Check again that the run only waits, also for a child, because a step may have begun since the caller's check.
 	if !y.x.review().yields {
 		y.yielded.Store(false)
 		return
@@ -48,6 +48,7 @@ func (y *slotYielder) reacquire() error {
 		return w.stopped()
 	}
 	defer y.lock.acquire()()
+	// Read yielded again, because another goroutine may have got the slots back while this one waited for the lock.
 	if y.yielded.Load() && y.x.handle.Run().Limit != nil {
 		_ = w.request(y.rejoinLimit) // an error stops the work
 	}

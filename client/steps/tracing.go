@@ -46,6 +46,7 @@ func (s *traceSpans) ofAttempt(ctx context.Context, step string) context.Context
 	return s.below(ctx, traceparent.OfAttempt(string(s.handle.Run().RunID), uint64(s.handle.Epoch()), step, number))
 }
 
+// below returns a context whose new spans become children of span.
 func (s *traceSpans) below(ctx context.Context, span traceparent.SpanID) context.Context {
 	return s.handle.Client().WithTraceparent(ctx, s.trace.Below(span).String())
 }

@@ -32,7 +32,7 @@ type devCmd struct {
 
 // Run runs the cluster until ctx is done.
 func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) error {
-	queueLog(t, textLogger)
+	queueLog(t, textLogger) // puts a queue before t.Err, so that a blocked terminal does not stop this process
 	// --temporary chooses its own directory and ports, so reject these flags if the user has typed them. Values from a
 	// configuration file (p.Resolved) or from the environment are ignored, because they can be meant for other commands.
 	if c.Temporary {
@@ -84,10 +84,10 @@ func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	if err != nil {
 		return err
 	}
-	started := filepath.Join(group.Dir, "archive-started-"+cluster.ClusterID)
-	// The empty file started records that this function has switched the archive on before. A folder of bases (copies of the state)
-	// in the archive shows that it was switched on in another way, or by a version that wrote no such file. Either one is enough.
-	for _, proof := range []string{started, filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")} {
+	marker := filepath.Join(group.Dir, "archive-started-"+cluster.ClusterID)
+	// The empty marker file records that this function has switched the archive on before. A folder of bases (copies of the
+	// state) in the archive shows that it was switched on in another way, or by a version that wrote no marker. Either one is enough.
+	for _, proof := range []string{marker, filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")} {
 		if _, err := os.Stat(proof); !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -95,5 +95,5 @@ func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	if _, err = cl.SetArchive(ctx, event.ArchiveChange{Enabled: new(true)}); err != nil {
 		return err
 	}
-	return os.WriteFile(started, nil, 0o644)
+	return os.WriteFile(marker, nil, 0o644)
 }

@@ -6,20 +6,27 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file has the stored form of an [event.Ending], and the methods that read it. It is the part of a run's head with the
-// timeouts, and with the state of a child whose caller waits for it or has deferred it.
+// An [event.Ending] is the part of a run's head that has its timeouts, and its state as a child. A child is a run that another
+// run, its caller, has created. A deferred child starts only when its caller has ended, for example to clean up. The Ending is
+// embedded in the run's [event.Dispatch]. This file has its stored form, and the methods that read it.
 
-// hasEnding reports whether a dispatch needs [headVersionEnding].
+// hasEnding reports whether d has values that only a head of [headVersionEnding] or later can store.
 func hasEnding(d *event.Dispatch) bool {
 	return d != nil && (d.Ending != event.Ending{} || d.Await.Caller)
 }
 
-// encodeEnding writes a part of the head.
+// encodeEnding writes the Ending of d, and d.Await.Caller.
 //
-// Layout: ms and end of its own timeout and of its call's, varint each; stopped by u8 (0 nothing, 1 caller, 2 timeout, 3
-// expiry); first run of its resumes and retries str; it is a child with pending interrupts flag; their first expiry varint;
-// deferred on statuses; waits for its caller flag; the caller's status u8; deferred children that its failure or cancel has
-// started uvarint; forced flag.
+// Layout:
+//
+//   - Timeout and CallTimeout: the length in ms and the end, varint each
+//   - Stop, what has stopped the run: u8 (0 nothing, 1 caller, 2 timeout, 3 expiry)
+//   - Work, the first run of its resumes and retries: str
+//   - Asks, it is a child with pending interrupts: flag; ExpiresAt, their first expiry: varint
+//   - DeferOn, the caller's statuses on which a deferred child starts: statuses
+//   - Await.Caller, it waits for the end of its caller: flag; CallerStatus: u8
+//   - Cleanups, the deferred children that its failure or cancel has started: uvarint
+//   - Forced, it is a forced retry: flag
 func encodeEnding(e *Encoder, d *event.Dispatch) {
 	for _, t := range [...]event.Timeout{d.Timeout, d.CallTimeout} {
 		e.Varint(t.Ms)

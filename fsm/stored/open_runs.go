@@ -16,8 +16,9 @@ import (
 // memory for three reasons: creating a run checks whether its thread is busy, the lessor (the loop on the leader that expires
 // leases) needs all open runs, and a list of one holder's runs must not read every head.
 //
-// It also keeps the threads with open runs in order of activity, and counts concurrency slots. A run with a caller is a child that
-// another run has created. A run's dispatch is its state in the scheduler.
+// It also keeps the threads with open runs in order of activity, and counts concurrency slots, which some names call places. A
+// run can need two slots: one in its agent's concurrency, and one in the limit with which it was created. A run with a caller
+// is a child that another run has created. A run's dispatch is its state in the scheduler.
 type OpenRuns struct {
 	ByThread map[event.ThreadID]*OpenThread
 	BySID    map[StreamID]*OpenRun
@@ -26,7 +27,8 @@ type OpenRuns struct {
 	// RecentRoots is Recent without the threads that have an open run with a caller.
 	RecentRoots *list.List
 
-	// These also have the ended children with pending interrupts.
+	// Calls is the tree of callers and their children, and Timeouts has the deadlines of runs. Besides open runs, both also have
+	// the ended children with pending interrupts.
 	Calls    LiveCalls
 	Timeouts Timeouts
 
@@ -58,10 +60,10 @@ type OpenRun struct {
 	lease     event.LeaseState
 	Retry     bool         // it continues a failed run
 	Gone      bool         // it has ended, and is still in [OpenRuns].Order
-	waits     bool         // see [Head.Waits]
+	waits     bool         // it waits for a host, or for something else before that: see [Head.Waits]
 	counted   places.State // how it counts in the concurrency of its agent
 	bytes     uint64       // of its records
-	fitsInbox bool         // an inbox can take it while it is queued
+	fitsInbox bool         // while it is queued, an open run of its thread can take its messages
 	thread    *OpenThread
 	dispatch  *event.Dispatch
 }
@@ -207,7 +209,7 @@ func (o *OpenRuns) Remove(r *Run) {
 		o.RecentRoots.Remove(t.root)
 	}
 	// Removing one run from Order would move all later ones. So ended runs are only marked, and are removed together when
-	// they are more than half of the list.
+	// they are more than half of the list. The 64 spares short lists this work.
 	if e.Gone = true; len(o.Order) > 2*len(o.BySID)+64 {
 		o.Order = slices.DeleteFunc(o.Order, func(e *OpenRun) bool { return e.Gone })
 	}
@@ -265,6 +267,7 @@ func (o *OpenRuns) CountCalled(caller event.RunID) int { return len(o.called[cal
 
 // Matching returns the open runs, in order of creation, that may match the query. agents can be nil if the query names no wait.
 func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*OpenRun) {
+	// waitOf tells what a run waits for, such as a host or a slot.
 	waitOf := o.Waits(agents)
 	for _, e := range o.Order {
 		// The first two cases skip a run that fails a filter.
@@ -292,8 +295,13 @@ func (o *OpenRuns) Resumed(was, now *event.Agents, limit int) (runs []*OpenRun) 
 	return runs
 }
 
-// waitOf returns what a run without a host waits for, apart from the concurrency of its agent. A wait for its thread, a time, a
-// message or a call (Deferred) comes first, then a pause, and then its limit, unless it still has a slot (PlacedWith).
+// waitOf returns what a run without a host waits for, apart from the concurrency of its agent. The first reason that applies
+// counts:
+//
+//  1. It waits for its thread, a time, a message or a call (Deferred).
+//  2. Its agent is paused.
+//  3. Its own concurrency limit is reached, and it has not kept a slot there (PlacedWith).
+//  4. It waits for a host.
 func (o *OpenRuns) waitOf(e *OpenRun, agents *event.Agents) event.WaitReason {
 	d := e.dispatch
 	if !d.Deferred() && agents.Of(d.OrZero().Agent).Paused {
@@ -324,7 +332,7 @@ func (a ActiveAt) String() string {
 // ParseActiveAt reads a listing's cursor.
 func ParseActiveAt(text string) (a ActiveAt, err error) {
 	b, err := hex.DecodeString(text)
-	if err != nil || len(b) != 24 {
+	if err != nil || len(b) != 24 { // 8 bytes of the time, and 16 of the thread's fingerprint
 		return a, event.ErrBadCursor
 	}
 	a.Time = event.Time(binary.BigEndian.Uint64(b))

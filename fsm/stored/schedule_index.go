@@ -53,7 +53,7 @@ func (all *Schedules) From(id event.ScheduleID) iter.Seq[*Schedule] {
 // Size returns the sum of [event.SchedulePlan.Size] in a tenant.
 func (all *Schedules) Size(tenant string) int { return all.sizes[tenant] }
 
-// Skipping returns how many schedules have skipped their last three times. Paused ones do not count.
+// Skipping returns how many schedules have created no run at their last three due times. Paused ones do not count.
 func (all *Schedules) Skipping() int { return all.skipping }
 
 // count adds a schedule to skipping and sizes (sign +1), or subtracts it (sign -1).
@@ -72,6 +72,7 @@ func (all *Schedules) count(s *Schedule, sign int) {
 
 // Set adds or replaces a schedule.
 func (all *Schedules) Set(s *Schedule) {
+	// Next is 0 until a leader has computed the first time. Such a schedule is due at once, so that the leader does so.
 	due := s.Next
 	if s.Paused {
 		due = math.MaxInt64

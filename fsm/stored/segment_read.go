@@ -13,7 +13,8 @@ import (
 )
 
 // This file reads the records of a run or a stream from Badger. They are stored in segments, each with consecutive records under the
-// offset of its first one. A missing record is damage.
+// offset of its first one. When a run has ended, its segments are merged, and the result has another kind of key. A missing
+// record is damage.
 
 // EachStored calls f with the records [from, to), until f returns false. All of them must exist.
 func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset, f func(event.Record) bool) error {
@@ -22,6 +23,7 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 	load := func(item *badger.Item) (segment, error) {
 		name.version = item.Version()
 		copy(name.key[:], item.Key())
+		// unfinished caches the segments in the middle of which an earlier read has stopped.
 		if seg, ok := v.Store.unfinished.Get(name); ok {
 			return seg, nil
 		}
@@ -61,7 +63,8 @@ type segmentName struct {
 	version uint64
 }
 
-// Limits of [Store.unfinished]. It is enough for about 30 readers at a time. Small segments are cheap to read again.
+// Limits of the cache [Store.unfinished]. Its size is enough for about 30 readers at a time. Smaller segments than
+// minUnfinishedBytes are not cached, because they are cheap to read again.
 const (
 	unfinishedBytes    = 8 << 20
 	minUnfinishedBytes = 16 << 10
@@ -129,7 +132,8 @@ func walkSegments(txn *badger.Txn, s StreamID, from, to event.Offset, load func(
 	return nil
 }
 
-// loadSegment reads a segment, after the request of ctx has got memory for it.
+// loadSegment reads a segment, after the request of ctx has got memory for it. A "sealed" value is as it is stored, with its
+// checksum.
 func loadSegment(ctx context.Context, txn *badger.Txn, item *badger.Item, p *packer) (segment, error) {
 	size := item.ValueSize()
 	// A large value gets its memory before it is copied, and only a few are loaded at once.

@@ -62,7 +62,8 @@ func joinMetadata(metadata, fixed []byte) ([]byte, error) {
 }
 
 // keepMetadata is for a run that resumes an interrupt. earlier is the metadata of the interrupted run. Each field of
-// metadata that a grant fixes gets the value that the interrupted run has for it, if that run has one.
+// metadata that a grant fixes gets the value that the interrupted run has for it, if that run has one. So if Bob approves a tool
+// call in a run with {"user":"ana"}, the resuming run still has "ana".
 func keepMetadata(metadata, fixed, earlier []byte) []byte {
 	names := fieldsOf(fixed)
 	if len(names) == 0 {

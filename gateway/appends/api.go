@@ -23,23 +23,26 @@ type Appender interface {
 }
 
 // Config is what appends need from a node. Every field is required, except where it says what nil means.
+//
+// A stream is one long request, POST /v1/append, with one append in each line.
 type Config struct {
 	Log      replica.Log
-	Appender Appender // nil: there are no streams
+	Appender Appender // nil: the node does not serve streams
 	Leases   leases.Clock
 	Live     *flow.Live
 	Logger   *slog.Logger
 	Sizes    prometheus.Observer    // events per append
-	Problems *prometheus.CounterVec // by code; only of responses that had begun
-	// NeedsReview reports whether a line of a stream must go through Log instead of Appender. It can be nil.
+	Problems *prometheus.CounterVec // counts the errors of the lines of streams, by code
+	// NeedsReview reports whether a line of a stream must be compared with its thread, for example because it resumes an
+	// interrupt. Such a line goes through Log instead of Appender. It can be nil.
 	NeedsReview func(context.Context, *event.Append) bool
 }
 
 // API serves appends to runs.
 type API struct {
 	Config
-	open      *flow.Slots  // streams
-	readAhead *flow.Budget // bytes of long lines that do not stop the reading of their streams
+	open      *flow.Slots  // limits the number of open streams
+	readAhead *flow.Budget // limits reading ahead: a stream reads on while its long line still waits for a result
 }
 
 // New returns the API.
@@ -64,6 +67,7 @@ func (api *API) parseEvents(b *event.Batch, events []byte) (err error) {
 	if err := request.CheckBatch(b.Events); err != nil {
 		return err
 	}
+	// Reject an interrupt with an invalid expiry. 0 is the index of the first event, for the error.
 	if err := request.CheckExpiries(b.Events, 0); err != nil {
 		return err
 	}

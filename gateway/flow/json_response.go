@@ -20,21 +20,22 @@ const smallValueBytes = 128 << 10
 // reserve memory. Unlike [Folds.Answer], Value does not first wait for one of the slots that limit concurrent folds. So a
 // small response never waits behind the computation of transcripts.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
-	ctx, a := c.Request.Context(), &reservation{folds: f, deadline: time.Now().Add(f.wait)}
-	defer a.free()
-	defer a.end()
-	b, err := marshal(read(memory.WithBudget(ctx, a.reserve)))
+	ctx, held := c.Request.Context(), &reservation{folds: f, deadline: time.Now().Add(f.wait)}
+	defer held.free() // gives the memory back
+	defer held.end()  // runs first, so that a read that is still running reserves no more
+	b, err := marshal(read(memory.WithBudget(ctx, held.reserve)))
 	// The value is large, but read has reserved nothing, so reserve its size now. That can fail, so it is done only for a
 	// GET. After a write, an error would wrongly say that nothing was written.
-	if err == nil && len(b) > smallValueBytes && a.reserved == 0 && c.Request.Method == http.MethodGet {
-		err = a.reserve(ctx, memory.Need{Bytes: int64(len(b))})
+	if err == nil && len(b) > smallValueBytes && held.reserved == 0 && c.Request.Method == http.MethodGet {
+		err = held.reserve(ctx, memory.Need{Bytes: int64(len(b))})
 	}
 	if err != nil {
 		return err
 	}
-	// The reservation had room for several copies of the data. From here on, only the encoded bytes are in memory.
-	if a.reserved > 0 {
-		f.Answers.try(&a.share, share{bytes: int64(cap(b))})
+	// The reservation had room for several copies of the data. From here on, only the encoded bytes are in memory. So shrink its
+	// share of the budget (Answers) to them.
+	if held.reserved > 0 {
+		f.Answers.try(&held.share, share{bytes: int64(cap(b))})
 	}
 	return response.JSON(c, status, b)
 }

@@ -26,6 +26,8 @@ func (api *API) getUsage(c *gin.Context) error {
 		return q.Err
 	}
 	ctx := c.Request.Context()
+	// Settle waits until this node is as fresh as the request demands. Prove repeats a read that has found no run, after this
+	// node has caught up with the leader.
 	if err := api.State.Settle(ctx, id, fresh); err != nil {
 		return err
 	}
@@ -37,15 +39,15 @@ func (api *API) getUsage(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	f := usageCounter{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
+	counter := usageCounter{reader: api.Reader, summaries: api.Summaries, seen: map[event.RunID]bool{id: true}}
 	// A writer of the run gets the sum of all children, because a host's token budget must miss none. Any other caller gets
-	// only the children that it may read.
+	// only the children that it may read. who.Run returns an error if the caller lacks the permission.
 	if who := access.Of(ctx); who.Run(ctx, event.MayWrite, id) != nil {
-		f.reads = who
+		counter.reads = who
 	}
 	var usage event.RunUsage
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
-		usage, err = f.usageOf(ctx, &run)
+		usage, err = counter.usageOf(ctx, &run)
 		return nil, err
 	})
 	if err != nil {
@@ -58,7 +60,7 @@ func (api *API) getUsage(c *gin.Context) error {
 // usageCounter adds up the tokens of a run and its descendants, for one request.
 type usageCounter struct {
 	reader    Reader
-	summaries Summaries
+	summaries Summaries      // has the tokens of each run. nil: all counts are 0
 	reads     *access.Caller // only children that this caller may read are counted. nil: all
 	seen      map[event.RunID]bool
 }

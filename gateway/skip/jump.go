@@ -16,7 +16,8 @@ import (
 // poll of each host returns, and the host reports its waiting runs again. See host_reports.go.
 
 const (
-	// How long a skip waits for runs on which no host works: after a host has reported, and while there may be no host.
+	// A skip stops waiting if no step runs and no run has changed for some time, for example because a ready run has no host.
+	// That time is maxWaitWithHost once a host has reported, and maxWaitWithoutHost before.
 	maxWaitWithHost    = 2 * time.Second
 	maxWaitWithoutHost = 500 * time.Millisecond
 	// maxIdleWait ends the wait for running steps. A test of a timeout has a step that never ends.
@@ -34,6 +35,7 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 	if ms == 0 {
 		return nil
 	}
+	// Each host sends one report in a round, so the reports of the last round count the hosts.
 	hosts := api.rounds.reportCount()
 	if err := api.node.Skip(ctx, ms); err != nil {
 		return err
@@ -42,7 +44,7 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 	if _, err := await(ctx, maxIdleWait, func() bool { return !api.currentActivity().due }); err != nil {
 		return err
 	}
-	// A host whose last run has ended sends no report.
+	// Wait until as many hosts as before have reported in the new round. A host whose last run has ended sends no report.
 	_, err := await(ctx, longestRound, func() bool { return api.rounds.reportCount() >= hosts || len(api.currentActivity().held) == 0 })
 	return err
 }
@@ -50,12 +52,12 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 // awaitIdle returns when all runs only wait, or when it gives up. Then it returns the runs on which hosts still work.
 func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) {
 	began := time.Now()
-	// last is the newest state of the runs, and lastAt is when it last changed. Each iteration is one round.
-	last, lastAt, maxWait := api.currentActivity(), began, maxWaitWithoutHost
+	// last is the newest state of the runs, and lastChange is when it last changed. Each iteration is one round.
+	last, lastChange, maxWait := api.currentActivity(), began, maxWaitWithoutHost
 	for length := shortestRound; time.Since(began) < maxIdleWait; length = min(2*length, longestRound) {
 		// Give up if nothing has changed for maxWait and no step runs, for example because a ready run has no host. A step can
 		// block the event loop of its host, so a silent host counts as a working one.
-		if stepsRun := len(working) > 0 && api.rounds.haveHosts(); !stepsRun && time.Since(lastAt) >= maxWait {
+		if stepsRun := len(working) > 0 && api.rounds.haveHosts(); !stepsRun && time.Since(lastChange) >= maxWait {
 			break
 		}
 		roundBegan := time.Now()
@@ -73,16 +75,17 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 			maxWait = maxWaitWithHost
 		}
 		if !now.equal(last) {
-			last, lastAt, length = now, time.Now(), shortestRound
+			last, lastChange, length = now, time.Now(), shortestRound
 		}
 		if !idle {
 			continue
 		}
-		if provesIdle(now, roundBegan, lastAt) {
+		if provesIdle(now, roundBegan, lastChange) {
 			return nil, nil
 		}
+		// All runs seem idle, but that is no proof yet. Give the hosts time to learn of the last change, and then ask again.
 		if len(now.held) > 0 {
-			if err := sleep.For(ctx, hostDelay-time.Since(lastAt)); err != nil {
+			if err := sleep.For(ctx, hostDelay-time.Since(lastChange)); err != nil {
 				return nil, err
 			}
 		}
@@ -90,9 +93,9 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 	return working, nil
 }
 
-// provesIdle reports whether a round in which all runs seemed idle is proof of that. Only a second round without a change shows that
-// no run has changed while the first one went through the list. If hosts hold runs, that round must also begin hostDelay after the
-// last change, so that they know of it.
+// provesIdle reports whether a round in which all runs seemed idle is proof of that. The runs are read one after the other, and
+// one can change meanwhile. So a round counts only if it began after the last change. If hosts hold runs, the round
+// must begin at least hostDelay after that change, so that they know of it.
 func provesIdle(now activity, roundBegan, lastChange time.Time) bool {
 	return roundBegan.After(lastChange) && (len(now.held) == 0 || roundBegan.Sub(lastChange) >= hostDelay)
 }
@@ -111,7 +114,7 @@ func (api *API) working(s activity) (runs []event.RunID) {
 type activity struct {
 	progress []runProgress
 	held     []lease // the runs that a host has
-	moving   bool    // a run is ready or must end
+	moving   bool    // a run is about to change: it is ready for a host, or its cancel is requested
 	due      bool    // the time of a wait, a timeout or a schedule has come
 }
 

@@ -12,9 +12,8 @@ import (
 	"time"
 )
 
-// WebhookTargets defines the addresses to which webhooks can be sent. The zero value allows only public
-// addresses over https. Otherwise anybody who can subscribe could reach the cluster's internal network
-// (server-side request forgery).
+// WebhookTargets defines the addresses to which webhooks can be sent. Without such a limit, anybody who can subscribe could
+// reach the cluster's internal network (server-side request forgery). The zero value allows only public addresses over https.
 type WebhookTargets struct {
 	// Allow lists private or loopback networks that are allowed too, also over http.
 	Allow []netip.Prefix

@@ -47,7 +47,7 @@ type changeFeed struct {
 	sent    int          // the number of changes that the reader has got
 }
 
-// getChanges is GET /v1/changes. It serves the changes of all runs, which are also the stream _runs.
+// getChanges is GET /v1/changes. It serves the changes of all runs. The stream with the name _runs has the same changes.
 func (api *ChangeAPI) getChanges(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	f := &changeFeed{changes: api.Changes, replica: api.State, limit: q.Count("limit", 0, 1, maxPageChanges), fresh: replica.FreshnessOf(q)}
@@ -79,6 +79,7 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 	if q.Err != nil {
 		return q.Err
 	}
+	// Reject a caller that may read no run at all.
 	if _, err := access.Of(c.Request.Context()).Prefixes(event.MayRead); err != nil {
 		return err
 	}
@@ -94,7 +95,8 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 	})
 }
 
-// locate finds the first position, or proves that it does not exist.
+// locate sets f.next to the position at which the reader begins, and returns the first page. If this node lacks that position,
+// Prove first lets it catch up with the leader, so the error "out of range" is certain.
 func (f *changeFeed) locate(ctx context.Context) (page replica.VisibleChanges, err error) {
 	if err := f.replica.Settle(ctx, "", f.fresh); err != nil {
 		return page, err
@@ -117,6 +119,7 @@ func (f *changeFeed) locate(ctx context.Context) (page replica.VisibleChanges, e
 	return page, err
 }
 
+// most returns how many changes the next read may return.
 func (f *changeFeed) most() int {
 	if f.limit == 0 {
 		return maxPageChanges
@@ -124,9 +127,10 @@ func (f *changeFeed) most() int {
 	return min(maxPageChanges, f.limit-f.sent)
 }
 
+// run serves the changes as lines or as server-sent events.
 func (f *changeFeed) run(ctx context.Context) error {
-	found, err := f.Begin(ctx, func() error { _, err := f.locate(ctx); return err })
-	if !found || err != nil {
+	shouldServe, err := f.Begin(ctx, func() error { _, err := f.locate(ctx); return err })
+	if !shouldServe || err != nil {
 		return err
 	}
 	if err := f.Open(); err != nil {

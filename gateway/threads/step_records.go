@@ -18,6 +18,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		return err
 	}
 	var after event.ThreadCursor
+	// A cursor, such as "c2.17", names a run by its position in the thread, and an offset in that run. cursorMark is its "c".
 	cursors := cursorForm{mark: cursorMark}
 	if text := r.q.Text("cursor"); text != "" {
 		if after, err = cursors.parse(text); err != nil {
@@ -25,6 +26,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		}
 	}
 	limit := tail.PageLimit(r.q)
+	// finish reports an invalid query, and waits until this node is as fresh as the request demands.
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -42,7 +44,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 				b = append(b, ',')
 			}
 			b = tail.AppendEnvelope(b, &page.Records[i].Record)
-			// Add the field runId to the envelope: remove its closing brace, and close it again.
+			// The envelope is the record as a JSON object. Add the field runId: remove the closing brace, and close it again.
 			b = append(response.AppendString(append(b[:len(b)-1], `,"runId":`...), string(page.Records[i].Run)), '}')
 		}
 		b = append(b, ']')

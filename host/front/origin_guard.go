@@ -10,8 +10,9 @@ import (
 
 // Guard rejects requests from web pages of other origins, because an agent can run commands. Browsers name the
 // page's origin in the request, and send JSON to another origin only with permission, which Guard never gives.
-// With onLoopback, the request must also name this machine as its host. Otherwise a site could let its own
-// name resolve to this machine's address.
+//
+// onLoopback says that the server listens only on a loopback address. The Host header must then name this machine. This
+// prevents DNS rebinding, in which a site lets its own name resolve to this machine, and so counts as the same origin.
 func Guard(onLoopback bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -41,8 +42,8 @@ func loopbackName(host string) bool {
 // isCrossOrigin reports whether a browser sends the request for a web page of another origin. Other programs do not send
 // an origin.
 func isCrossOrigin(r *http.Request) bool {
-	// Current browsers say in Sec-Fetch-Site where a request comes from. "none" means that the user has entered the address. Without
-	// this header, the header Origin decides.
+	// Current browsers say in Sec-Fetch-Site where a request comes from. "none" means that the user has entered the address.
+	// Without this header, the header Origin decides.
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "same-origin", "none":
 		return false

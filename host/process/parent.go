@@ -31,7 +31,9 @@ const (
 	streamGracePeriod = 100 * time.Millisecond
 )
 
-// Parent is the process that holds the port and keeps a worker running. All fields are required, except Prefix.
+// Parent is the first of the two processes of `runlog host`. It holds the port and the host's name, and relays requests to its
+// child process, the worker, which runs the agent. If the worker ends, the parent kills the processes that it has left, and
+// starts the next one. All fields are required, except Prefix.
 type Parent struct {
 	Name    string   // of the host
 	Prefix  string   // of the ids that the host may create
@@ -54,7 +56,7 @@ type Parent struct {
 
 // Run serves until ctx is done or another host has the name.
 func (p *Parent) Run(ctx context.Context) error {
-	adoptOrphans()
+	adoptOrphans() // so that endChildren also finds the commands of an agent that has died
 	log := p.Logger
 	lock, err := lockName(ctx, p.LockClient, p.Prefix, p.Name, log)
 	if err != nil {
@@ -66,8 +68,8 @@ func (p *Parent) Run(ctx context.Context) error {
 	cluster, err := p.Client.Cluster(ctx)
 	var problem *client.Problem
 	// A host's key may not allow it to see the cluster. The host then runs all the same, but does not count the nodes as private.
-	permitted := !errors.As(err, &problem) || problem.Code != "forbidden"
-	if err != nil && permitted {
+	maySeeCluster := !errors.As(err, &problem) || problem.Code != "forbidden"
+	if err != nil && maySeeCluster {
 		return err
 	}
 	servers := leaderFirst(p.Servers, cluster)
@@ -75,7 +77,7 @@ func (p *Parent) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w. Choose another address with --listen", err)
 	}
-	workers := &workers{args: p.WorkerArgs(servers, permitted && private(cluster)), name: p.Name, out: p.WorkerLog, log: log}
+	workers := &workers{args: p.WorkerArgs(servers, maySeeCluster && private(cluster)), name: p.Name, out: p.WorkerLog, log: log}
 	server := &http.Server{
 		Handler:  front.Guard(address.Loopback(p.Listen), front.NewRelay(workers.handoff.Dial)),
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
@@ -168,14 +170,14 @@ func (w *workers) run(ctx context.Context, lost <-chan error) error {
 // start starts a worker. The worker inherits the socket through which it gets connections, and an environment variable that marks
 // all its descendants as processes of this host.
 func (w *workers) start(self string) (*exec.Cmd, error) {
-	far, err := w.handoff.Renew()
+	workerSocket, err := w.handoff.Renew()
 	if err != nil {
 		return nil, err
 	}
-	defer far.Close()
+	defer workerSocket.Close()
 	cmd := exec.Command(self, w.args...)
 	cmd.Stdout, cmd.Stderr = w.out, w.out
-	cmd.ExtraFiles = []*os.File{far}
+	cmd.ExtraFiles = []*os.File{workerSocket}
 	cmd.Env = append(os.Environ(), markOf(w.name))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for this process, which then stops the worker
 	return cmd, cmd.Start()

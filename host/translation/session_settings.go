@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Settings are the settings of a session that a message of the agent reports.
+// Settings are the settings of an ACP session, such as its mode, as one message of the agent reports them.
 type Settings struct {
 	// Mode is the current mode. It is empty if the message does not name it.
 	Mode string
@@ -16,7 +16,7 @@ type Settings struct {
 	// Options are the current values of all options, in the agent's order.
 	Options []Option
 
-	list json.RawMessage // the whole options
+	list json.RawMessage // the options as the agent has sent them, with all their fields
 }
 
 // Option is a configuration option of a session.

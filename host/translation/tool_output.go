@@ -10,6 +10,7 @@ import (
 
 // output is what a tool call has produced so far. Agents report it in three ways: as rawOutput, as content, and as terminal output.
 // The texts are kept as bodies of JSON strings, which means without the quotes and with their escapes. They are never decoded.
+// body removes the quotes of a JSON string, so body(encode(s)) gives this form of a Go string.
 type output struct {
 	raw      json.RawMessage // rawOutput
 	content  []byte          // the text of the last content
@@ -36,6 +37,8 @@ type block struct {
 	}
 }
 
+// merge adds what an update of the tool call reports. rawOutput and content replace the earlier ones, and terminal output is
+// appended.
 func (o *output) merge(u update) {
 	if !absent(u.RawOutput) {
 		o.raw = u.RawOutput

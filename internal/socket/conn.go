@@ -6,8 +6,11 @@ import (
 	"sync"
 )
 
-// Conn is a connection below TLS whose writes can be told not to wait. crypto/tls cannot continue a record that was written
-// in part. So Conn accepts the whole record, and keeps what the socket does not take at once.
+// Conn is a connection below TLS whose writes can be told not to wait. With it, one goroutine can write an event to many
+// readers, and a slow reader does not delay the others.
+//
+// A socket with a full buffer takes only a part of a write, but crypto/tls cannot continue a TLS record that was written in
+// part. So Conn accepts the whole record, and keeps what the socket does not take at once.
 type Conn struct {
 	net.Conn
 	tcp    *net.TCPConn
@@ -18,7 +21,7 @@ type Conn struct {
 	unsent []byte // is written before anything else. Invariant: len(unsent) <= maxUnsent
 }
 
-// PieceBytes is the most text that a caller should give to TLS before it asks for [Conn.Unsent]. It fills one record.
+// PieceBytes is the most plaintext that a caller should give to TLS before it checks [Conn.Unsent]. It fills one TLS record.
 const PieceBytes = 16 << 10
 
 // maxUnsent leaves room for a piece, and for the messages with which TLS itself responds to the other end.

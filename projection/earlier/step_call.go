@@ -2,8 +2,13 @@ package earlier
 
 import "slices"
 
-// A retry arranges the step records of the failed runs in a tree: see scope_tree.go. This file has one node of that tree, a step, and
-// updates it record by record. An outcome is a step's result or failure. A scope is the agent's function, or that of a step.
+// A retry arranges the step records of the failed runs in a tree: see scope_tree.go. This file has one node of that tree, a step,
+// and updates it record by record. Its terms:
+//
+//   - A scope is the agent's function, or that of a step.
+//   - An outcome is a step's result or failure.
+//   - A moment is a point in a scope: a position among all records, and how many outcomes the scope's function had got by then.
+//   - A record is optional if its step began after a failure that a retry tries again. The agent need not call that step again.
 
 // stepCall is a step in its scope.
 type stepCall struct {
@@ -24,7 +29,7 @@ type stepCall struct {
 	hasFinishedStep bool           // it or a step inside it has finished
 	inherited       bool           // it is a tool that has failed in an earlier attempt of its scope
 
-	// These need [event.RetryNote.ByCancel].
+	// These are set only with the newest rules for retries, which look at cancels and races: see [event.RetryNote.ByCancel].
 	cancel         *retryRecord // the record that says that the program has cancelled it
 	cancelledAfter *stepCall    // the last outcome that the function had got then, or nil
 	lostTo         *stepCall    // the step to which it has lost a race
@@ -34,7 +39,7 @@ type stepCall struct {
 // apply updates the step with its next record. position is the index of that record among all.
 func (c *stepCall) apply(rec *retryRecord, position int) {
 	switch {
-	case rec.isRetry:
+	case rec.isRetry: // the step's function begins another attempt
 		c.inner.resetForAttempt()
 	case rec.kind == begin:
 		c.applyBegin(rec, position)
@@ -50,6 +55,7 @@ func (c *stepCall) applyBegin(rec *retryRecord, position int) {
 		return // a further attempt
 	}
 	c.called = c.parent.momentAt(position)
+	// The record can say itself how many outcomes the scope's function had got. Otherwise seen is -1.
 	if rec.seen >= 0 {
 		c.called.results = rec.seen
 	}
@@ -58,6 +64,7 @@ func (c *stepCall) applyBegin(rec *retryRecord, position int) {
 }
 
 func (c *stepCall) applyEnd(rec *retryRecord, position int) {
+	// List the step among the outcomes that the scope's function has got.
 	if c.begun && rec.kind != cancel && !rec.optional {
 		c.parent.outcomes = append(c.parent.outcomes, c)
 	}
@@ -72,8 +79,9 @@ func (c *stepCall) applyEnd(rec *retryRecord, position int) {
 	c.ended = c.parent.momentAt(position)
 }
 
-// inferCall is for a child's call or a wait, which a retry continues without a new begin record. If the old one is optional, only the
-// outcome shows that the retry has called the step.
+// inferCall marks the step as called if only its outcome shows that. A retry continues a child's call or a wait without a new
+// begin record. So the step can have just an optional begin record, from the failed run, followed by an outcome that is not
+// optional.
 func (c *stepCall) inferCall(rec *retryRecord, position int) {
 	if c.begun && !c.isRequired && rec.kind.isOutcome() && !rec.optional {
 		c.called, c.isRequired = c.parent.momentAt(position), true
@@ -88,7 +96,7 @@ func (c *stepCall) hasSucceeded() bool { return c != nil && c.result != nil && !
 // isGivenUp reports whether the step has lost a race, and the program cannot get its outcome any more.
 func (c *stepCall) isGivenUp() bool { return c.lostTo.hasSucceeded() && !c.awaitable }
 
-// isElapsedWait reports whether the step is a wait that has come to its time.
+// isElapsedWait reports whether the step is a wait whose time has run out. The value of its result is then null or [].
 func (c *stepCall) isElapsedWait() bool { return c.isWait && c.result != nil && c.result.hasEmptyValue }
 
 // isOpen reports whether the step has no end.
@@ -96,7 +104,8 @@ func (c *stepCall) isOpen() bool { return c.result == nil && !c.failed() }
 
 func (c *stepCall) isOpenAt(at moment) bool { return c.isOpen() || c.ended.position > at.position }
 
-// hasFinalFailure reports whether the step has failed after its function had returned. Such a step never runs again.
+// hasFinalFailure reports whether the step's function has succeeded, but its result could not be stored. The function has had its
+// effect, so such a step never runs again.
 func (c *stepCall) hasFinalFailure() bool {
 	return slices.ContainsFunc(c.failures, func(rec *retryRecord) bool { return rec.isFinal })
 }

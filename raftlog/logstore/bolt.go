@@ -22,16 +22,16 @@ const (
 )
 
 // boltLog is the log in bbolt. bbolt only marks the pages of removed entries as free, so their content stays in the file. To
-// erase it, a renewal copies the remaining entries to a new file, and switches to that file while the log is used (rewrite).
+// erase it, [boltLog.rewrite] copies the remaining entries to a new file, and switches to that file while the log is used.
 type boltLog struct {
 	dir string
 
 	writing   sync.Mutex // held for each change
 	deletions uint64     // counts the calls of DeleteRange, so that a rewrite notices that its copy is outdated
-	broken    error      // of a renewal that may have left the old file. Nothing can be stored after it
+	broken    error      // set if the switch to a new file could not be synced. Nothing can be stored after it
 	closed    bool
 
-	mu    sync.RWMutex // protects store for readers. Changing it also needs writing
+	mu    sync.RWMutex // protects store for readers. To replace store, hold both mutexes
 	store *raftboltdb.BoltStore
 }
 
@@ -109,7 +109,7 @@ func (b *boltLog) Close() error {
 	return b.store.Close()
 }
 
-// renew has nothing to prepare. Its last step copies the remaining entries to a new file.
+// renew begins the erasure of removed entries: see [Log.Renew]. bbolt needs no preparation, so finish does all the work.
 func (b *boltLog) renew() (finish func() error, err error) { return b.rewrite, nil }
 
 // errChanged ends a rewrite of the log. The next attempt can succeed.

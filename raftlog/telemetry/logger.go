@@ -41,6 +41,7 @@ func (h *logger) enabled(l hclog.Level) bool {
 
 // Log writes one line. Arguments of type hclog.Format are formatted here, only if the level is enabled.
 func (h *logger) Log(l hclog.Level, msg string, args ...any) {
+	// Some errors of the libraries are harmless, and get a lower level.
 	l = adjustLevel(l, msg, args)
 	if !h.enabled(l) {
 		return
@@ -57,8 +58,8 @@ func (h *logger) Log(l hclog.Level, msg string, args ...any) {
 	h.out.Log(context.Background(), slogLevel(l), msg, args...)
 }
 
-// withoutSelf removes the node itself, which Raft adds to some lines, once with the key "node". Each line already has
-// the node's id with this key, and JSON shows a *raft.Raft as {}.
+// withoutSelf removes the argument with the *raft.Raft that Raft adds to some lines. JSON would show it as {}. In one line it
+// also has the key "node", under which each line already has the node's id.
 func withoutSelf(args []any) []any {
 	for i := 1; i < len(args); i += 2 {
 		if _, self := args[i].(*raft.Raft); self {

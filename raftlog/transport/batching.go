@@ -22,8 +22,8 @@ const (
 // own limit must stay low. Filling appends to Raft's message in place. That works because Raft reads the message again after
 // sending, and continues after its last entry.
 type Filling struct {
-	Full
-	Log interface {
+	Full // the wrapped transport
+	Log  interface {
 		GetLog(index uint64, l *raft.Log) error
 	}
 
@@ -41,7 +41,8 @@ func (f *Filling) limit(id raft.ServerID) int {
 // After an error or a slow message, the limit drops to the minimum. After a fast one, it doubles. The measure is followWithin,
 // the time after which a follower without a message no longer counts as following its leader.
 //
-// The messages of a pipeline need not count: a pipeline ends when it stalls, or when its follower lags.
+// Messages that Raft sends through a pipeline do not change the limit. They need not: if the pipeline stalls or the follower
+// lags, the pipeline ends, and Raft sends single messages again.
 func (f *Filling) adapt(id raft.ServerID, took time.Duration, err error) {
 	switch {
 	case err != nil || took >= followWithin:

@@ -30,12 +30,12 @@ func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (e
 }
 
 func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID) (out event.EarlierSteps, err error) {
-	s, err := rd.state.ReadRun(id)
+	runRead, err := rd.state.ReadRun(id)
 	if err != nil {
 		return out, err
 	}
-	current := s.Run
-	s.Close()
+	current := runRead.Run
+	runRead.Close()
 	first, needed, err := earlierRunsBegin(ctx, rd.state, current)
 	if err != nil || !needed {
 		return out, err
@@ -45,6 +45,7 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 		return out, err
 	}
 	defer closeAll(all)
+	// Leave out the other runs that are queued or were skipped.
 	all = runsInHistory(all, id)
 	at := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.SID == current.SID })
 	if at < 0 {
@@ -74,15 +75,15 @@ func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) 
 	if oldestOpen == current.SID {
 		return 0, false, nil
 	}
-	// Go back from the newest run. The search ends only at a completed run before oldestOpen, because until there an open
-	// interrupt can be the repetition of an older one.
+	// Go back from the newest run. It is not enough to reach oldestOpen, because its interrupt can repeat an older one. So the
+	// search goes on until it meets a completed run.
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		if isOlder(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
 			return false
 		}
 		first = r.Ordinal
 		// Another run can have left steps in two cases. It has resumed interrupts and did not succeed. Or it came after an
-		// interrupt that the current run resumes.
+		// interrupt that the current run resumes. Answers is the number of interrupts that a run resumes.
 		needed = needed || r.SID != current.SID && (state.ReopensInterrupts(r) || current.Answers > 0 && isOlder(oldestResumed, r.SID))
 		return true
 	})
@@ -134,6 +135,7 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRe
 		r := earlierRun(s.Run)
 		runs[i], byID[r.ID], log.reads[r] = r, r, s
 	}
+	// In the order of the conversation, a retry comes directly after the run that it continues.
 	turns := inTurnOrder(all)
 	for i, s := range turns {
 		byID[s.Run.ID].Follows = byID[predecessor(turns, i)]
@@ -164,6 +166,6 @@ func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record
 
 // Transcript implements [earlier.Log].
 func (l *earlierLog) Transcript(r *earlier.Run) (projection.Fold, error) {
-	chain, _ := chainTo(l.all, r.ID, true)
+	chain, _ := chainTo(l.all, r.ID, true) // the runs of r's branch, up to r
 	return l.reader.foldRuns(l.ctx, chain, projection.KindTranscript, r.Tail)
 }

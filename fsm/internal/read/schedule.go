@@ -12,17 +12,19 @@ import (
 )
 
 // ScheduleReader returns the schedules in this node's state, and computes their times. For the leader, it also finds the
-// schedules that are due, and makes the commands that create their runs. It can be called from any goroutine.
+// schedules that are due, and makes the commands that create their runs. For that, it changes when a schedule counts as due,
+// which is local to the node and not replicated. It can be called from any goroutine.
 type ScheduleReader struct{ state *state.State }
 
 // NewScheduleReader returns a reader of the schedules in s.
 func NewScheduleReader(s *state.State) ScheduleReader { return ScheduleReader{s} }
 
 const (
-	// maxPageBytes and maxRoundBytes limit the sum of [event.SchedulePlan.Size] in one result.
+	// maxPageBytes limits the sum of [event.SchedulePlan.Size] in a page, and maxRoundBytes in one call of DueSchedules.
 	maxPageBytes  = 16 << 20
 	maxRoundBytes = 2 << 20
 
+	// listedNextTimes is how many coming times the view of a schedule shows.
 	listedNextTimes = 3
 	// unusablePauseMs is how long the leader leaves out a schedule whose times it cannot compute.
 	unusablePauseMs = 60_000
@@ -74,7 +76,8 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 		ExpiresAt: state.ScheduleExpiry(rd.state.AccessKeys, s), Skipped: s.Skipped,
 	}
 	rd.state.Mu.RLock()
-	// A scheduled run has a thread of its own, with the run's id. So this also finds an open retry of the last run.
+	// A schedule is blocked while its last run is open. A scheduled run has a thread of its own, with the run's id. So this also
+	// finds an open retry of the last run.
 	v.Blocked = len(rd.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
 	rd.state.Mu.RUnlock()
 	table, next, err := timesOf(s)
@@ -183,5 +186,6 @@ func timesOf(s *stored.Schedule) (table timetable.Table, next time.Time, err err
 	return table, table.After(since), nil
 }
 
+// momentOf and timeOf convert between the stored time, in Unix milliseconds, and a time.Time.
 func momentOf(t event.Time) time.Time { return time.UnixMilli(int64(t)) }
 func timeOf(t time.Time) event.Time   { return event.Time(t.UnixMilli()) }

@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Streams returns at most limit plain streams, sorted by name. Their names begin with prefix, come after the name after, and are
-// accepted by visible. The list includes deleted streams that forks still read.
+// Streams returns at most limit plain streams, which are the streams that are not runs, sorted by name. Their names begin with
+// prefix, come after the name after, and are accepted by visible. The list includes deleted streams that forks still read.
 func (rd *StreamReader) Streams(ctx context.Context, prefix string, after event.StreamName, limit int, visible func(name string) bool) (page []event.Stream, err error) {
 	// Some names belong to streams that are deleted or expired. So further names are fetched until the page is full.
 	for len(page) < limit {
@@ -48,6 +48,7 @@ func (rd *StreamReader) names(ctx context.Context, prefix string, after event.St
 	var view *stored.View
 	err = rd.state.Locked(func() error {
 		view = rd.state.View()
+		// The overlays have the changes that are not flushed to Badger yet.
 		for _, o := range rd.state.Overlays() {
 			for name := range o.StreamNames {
 				add(name)
@@ -62,7 +63,7 @@ func (rd *StreamReader) names(ctx context.Context, prefix string, after event.St
 	// The names from memory are in no order, and can all come late. So Badger must give up to limit names of its own.
 	first, enough := event.StreamName(prefix), len(names)+limit
 	err = badgerdb.ScanFrom(view.Txn, stored.StreamNameKey(first), stored.StreamNameKey(max(first, after)), func(key, _ []byte) (bool, error) {
-		add(event.StreamName(key[1:]))
+		add(event.StreamName(key[1:])) // the first byte is the kind of the key
 		return len(names) < enough, ctx.Err()
 	})
 	slices.Sort(names)

@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// This file has how a scan goes through the runs, reads their counts and their events, and knows when its page is over.
+// A search scans many runs. This file goes through them, reads their counts and their events, and decides when a page is over.
 //
 // The index divides all runs into ranges of stream ids, the slots. A slot has at most one catalog, which is a file with a row for
 // each ended run. A row is much cheaper to read than the run's head in the state. But open runs have no rows, and a row can
@@ -24,9 +24,9 @@ import (
 // cannot read, the scan takes from the events. Only one goroutine can use it.
 type scan struct {
 	finder   *Finder
-	pace     *pace
+	pace     *pace                          // its step method pauses the scan, so that it leaves processor time to writes
 	catalogs map[*indexSlot]*scannedCatalog // nil: it cannot be read
-	archive  archiveScan
+	archive  archiveScan                    // limits the scan's requests to the archive, and caches catalogs from there
 	counts   projection.CountsDecoder
 }
 
@@ -51,6 +51,7 @@ func (sc *scan) catalogOf(slot *indexSlot) *scannedCatalog {
 	if opened, err := sc.finder.index.Open(slot); err == nil {
 		cat = &scannedCatalog{Catalog: opened}
 	}
+	// A full cache is simply emptied.
 	if sc.catalogs == nil || len(sc.catalogs) == maxScannedCatalogs {
 		sc.catalogs = make(map[*indexSlot]*scannedCatalog)
 	}
@@ -103,8 +104,9 @@ func (sc *scan) readHead(r *foundRun) (exists bool, err error) {
 // foundSequence is a sequence of runs. Each is valid until the next one. It ends after an error.
 type foundSequence = iter.Seq2[*foundRun, error]
 
-// runs is [readableRuns] with the rows of the runs. If no run is left out because of its ids or its metadata, it reads the
-// rows instead of the heads, which is many times faster.
+// runs returns the runs that the caller may read and that pass the filter, from the cursor after on, the newest first. These are
+// the runs of [readableRuns], with their rows. If no run is left out because of its ids or its metadata, it reads the rows
+// instead of the heads, which is many times faster.
 func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
 	return func(yield func(*foundRun, error) bool) {
 		w := rowWalk{scan: sc, may: may, filter: f, yield: yield}
@@ -165,25 +167,25 @@ func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) boo
 	if cat == nil {
 		return w.heads(ctx, stored.StreamID(nextSID(last)), slot.After)
 	}
-	defer delete(w.catalogs, slot) // it can have large details
-	p, err := rowValidityOf(ctx, w.finder.state, slot, cat.Catalog, w.pace)
+	defer delete(w.catalogs, slot) // frees the catalog, whose details (the counts of its runs) can be large
+	validity, err := rowValidityOf(ctx, w.finder.state, slot, cat.Catalog, w.pace)
 	if err == nil {
 		err = w.pace.step(ctx)
 	}
 	if err != nil {
 		return w.fail(err)
 	}
-	others, r := p.unindexed, new(foundRun)
+	unindexed, r := validity.unindexed, new(foundRun)
 	for i := cat.Len() - 1; i >= 0; i-- {
 		row := cat.Row(i)
-		if !p.live.Has(i) || index.Compare(row.SID, last) > 0 {
+		if !validity.live.Has(i) || index.Compare(row.SID, last) > 0 {
 			continue
 		}
-		if len(others) > 0 && !w.yieldUnindexed(ctx, &others, row.SID, last) {
+		if len(unindexed) > 0 && !w.yieldUnindexed(ctx, &unindexed, row.SID, last) {
 			return false
 		}
 		*r = foundRun{
-			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: p.imported.Has(i),
+			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: validity.imported.Has(i),
 			// The modulo keeps an unknown status number from causing a panic.
 			status: stored.Statuses[int(row.Status)%len(stored.Statuses)], cat: cat, row: i,
 		}
@@ -191,7 +193,7 @@ func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) boo
 			return false
 		}
 	}
-	return w.yieldUnindexed(ctx, &others, slot.After, last)
+	return w.yieldUnindexed(ctx, &unindexed, slot.After, last)
 }
 
 // yieldUnindexed yields the runs of list that are in the range (after, last]. list has the runs without a row, the oldest first.
@@ -274,10 +276,12 @@ func (sc *scan) read(ctx context.Context, r *foundRun, f func(*state.RunRead) er
 	}
 	defer read.Close()
 	archived, err := read.Locate()
+	// Each block of an archived run costs one request. The run is skipped if the scan may make no more requests.
 	if archived && !sc.archive.spend(len(read.Pointer.Blocks)) {
 		return errSkipped
 	}
 	if err == nil {
+		// classify ignores that the run was deleted meanwhile, and turns a failure of the archive into errSkipped.
 		err = sc.archive.classify(f(read))
 	}
 	if err != nil {

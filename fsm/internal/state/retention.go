@@ -14,12 +14,15 @@ import (
 // A run with the status waiting has ended with an interrupt. In a stored interrupt, Asked and AskedBy are the id and the internal
 // id (SID) of that run. Answerer and Answered are the same for the run that resumes it. Internal ids sort in order of creation.
 // A child is a run that another run, its caller, has created. First is the run with which a chain of retries began.
+//
+// If the run that resumes an interrupt does not succeed, the interrupt usually opens again: that run has "reopened" it. The run
+// may have begun the approved tool, so it is kept as "evidence". Without it, the next decision could execute the tool twice.
 
 // Retained returns the number of ended runs to which the cluster's retention applies: those without their own retention
 // time.
 func (s *State) Retained() uint64 {
-	mt := &s.Active.Meta
-	return mt.Runs - uint64(len(s.OpenRuns.BySID)) - mt.Retention.Own
+	meta := &s.Active.Meta
+	return meta.Runs - uint64(len(s.OpenRuns.BySID)) - meta.Retention.Own
 }
 
 // RetentionExpired reports whether a run's retention time is over at the time now. newer is the number of runs without their
@@ -29,20 +32,20 @@ func (s *State) Retained() uint64 {
 // number of runs. A run with a pending interrupt is not purged because of the number, but it is purged because of
 // its age. Whatever its time is, a run stays while a retry, an interrupt or a caller needs it.
 func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, interrupts interruptReader) (bool, error) {
-	mt := &s.Active.Meta
+	meta := &s.Active.Meta
 	// Interrupts expire by the time of day, which can be behind the log's time.
-	rt, n := &mt.Retention, retentionCheck{s, interrupts, now - event.Time(mt.AheadMs)}
+	policy, n := &meta.Retention, retentionCheck{s, interrupts, now - event.Time(meta.AheadMs)}
 	// old: the run's time is over. surplus: the cluster has more ended runs than it keeps, and this is one of the oldest.
 	old, surplus := false, false
 	switch {
 	// The run stays: it is open, retention is suspended, or an open retry can need its steps.
-	case !r.Ended(), rt.Suspended, s.OpenRuns.MayContinue(r):
+	case !r.Ended(), policy.Suspended, s.OpenRuns.MayContinue(r):
 	// A negative time keeps the run for ever.
 	case r.RetainMs != nil:
 		old = *r.RetainMs >= 0 && r.EndedAt+event.Time(*r.RetainMs) <= now
 	default:
-		old = rt.MaxAgeMs != nil && r.EndedAt+event.Time(*rt.MaxAgeMs) <= now
-		surplus = rt.MaxRuns != nil && newer >= uint64(*rt.MaxRuns) && s.Retained() > uint64(*rt.MaxRuns)
+		old = policy.MaxAgeMs != nil && r.EndedAt+event.Time(*policy.MaxAgeMs) <= now
+		surplus = policy.MaxRuns != nil && newer >= uint64(*policy.MaxRuns) && s.Retained() > uint64(*policy.MaxRuns)
 	}
 	if !old && !surplus {
 		return false, nil
@@ -101,6 +104,7 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 	if needed, err := n.neededByWork(r); needed || err != nil {
 		return true, err
 	}
+	// An approval of one of r's interrupts can still wait in the thread's queue.
 	if needed, err := ProtectsApproval(n.state, r, n.interrupts); needed || err != nil {
 		return true, err
 	}
@@ -150,7 +154,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 		}
 	}
 	// A failed caller can be retried, and the retry continues its calls. Follow the retries to the last one. If that has
-	// failed too, the child stays until the thread has moved on.
+	// failed too, the child stays until the thread has moved on, which means that another turn has begun in it.
 	for err == nil && caller != nil && caller.Failed() {
 		var after AfterFailure
 		if after, err = FindAfterFailure(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
@@ -334,11 +338,11 @@ func (n retentionCheck) mayHaveToolResult(r *stored.Run, i *stored.Interrupt) (b
 // startAndEnd is the number of events of a run in which nothing has happened.
 const startAndEnd = 2
 
-// maxScannedRuns limits how many positions of a thread one decision reads.
+// maxScannedRuns limits how many runs of a thread scanBetween reads.
 const maxScannedRuns = 100
 
-// scanBetween scans the runs from r up to the position end. It reports whether one of them has reopened an interrupt, and
-// whether one has completed.
+// scanBetween scans the runs of r's thread from r on, and stops before the ordinal end. An ordinal is the position of a run in
+// its thread. It reports whether one of these runs has reopened an interrupt, and whether one has completed.
 func (n retentionCheck) scanBetween(r *stored.Run, end event.Ordinal) (reopened, completed bool, err error) {
 	for at := r.Ordinal; at < min(end, r.Ordinal+maxScannedRuns); at++ {
 		p, err := n.state.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: at})

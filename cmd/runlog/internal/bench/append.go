@@ -126,6 +126,7 @@ func (c *appendCmd) measureStreams(ctx context.Context, cl *client.Client, prefi
 		defer s.Close()
 		streams[i] = s
 	}
+	// The body of a single event is a bare object, but a line of a stream needs an array.
 	if c.Batch == 1 {
 		body = []byte("[" + string(body) + "]")
 	}
@@ -186,6 +187,7 @@ func (w *writer) append() error {
 	if r.seq++; r.format != nil {
 		r.request = r.format(r.seq)
 	}
+	// Overwrite the texts in the request, because repeated events would compress too well.
 	randomizeDeltas(r.request)
 	return nil
 }

@@ -40,14 +40,14 @@ func (c *tailCmd) Validate() error {
 
 // Run measures and prints one line.
 func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, r, err := connect(ctx, &c.Connection)
+	cl, nodes, err := connect(ctx, &c.Connection)
 	if err != nil {
 		return err
 	}
-	if len(r.followers) == 0 {
+	if len(nodes.followers) == 0 {
 		return errors.New("the cluster has no follower to read from")
 	}
-	p, err := c.measure(ctx, cl, r)
+	p, err := c.measure(ctx, cl, nodes)
 	if err != nil {
 		return err
 	}
@@ -59,11 +59,11 @@ func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-func (c *tailCmd) measure(ctx context.Context, cl *client.Client, r roles) (tailPoint, error) {
+func (c *tailCmd) measure(ctx context.Context, cl *client.Client, nodes roles) (tailPoint, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	run := benchPrefix()
-	conn, err := load.Dial(r.leader)
+	conn, err := load.Dial(nodes.leader)
 	if err != nil {
 		return tailPoint{}, err
 	}
@@ -71,11 +71,11 @@ func (c *tailCmd) measure(ctx context.Context, cl *client.Client, r roles) (tail
 	if err := beginRun(ctx, cl, run); err != nil {
 		return tailPoint{}, err
 	}
-	arrivals, err := follow(ctx, r.followers[0], event.RunID(run))
+	arrivals, err := follow(ctx, nodes.followers[0], event.RunID(run))
 	if err != nil {
 		return tailPoint{}, err
 	}
-	request := load.Request("POST", r.leader, eventsPath(run), jsonHeader, benchDelta(c.Size))
+	request := load.Request("POST", nodes.leader, eventsPath(run), jsonHeader, benchDelta(c.Size))
 	var visible, acked []time.Duration
 	for i := 0; i < c.Events+c.warmup(); i++ {
 		sleep.For(ctx, c.Every)
@@ -101,8 +101,8 @@ func (c *tailCmd) measure(ctx context.Context, cl *client.Client, r roles) (tail
 // warmup is the number of first events that are not measured.
 func (c *tailCmd) warmup() int { return c.Events / 10 }
 
-// follow tails a run on one node. It returns when the first two events have arrived. The channel then has the
-// arrival time of each later event.
+// follow tails a run on one node. It returns when the two events that [beginRun] has written have arrived, so that the tail
+// is live. The channel then has the arrival time of each later event.
 func follow(ctx context.Context, addr string, run event.RunID) (<-chan time.Time, error) {
 	cl, err := client.New(client.Config{Servers: []string{"http://" + addr}})
 	if err != nil {

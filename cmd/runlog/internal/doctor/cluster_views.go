@@ -12,8 +12,10 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 )
 
-// Views compares what each node says with best, the most current view of the cluster. level is that of a disagreement.
+// Views compares what each node says with best, the most current view of the cluster. level says whether a disagreement is
+// reported as a warning or as a problem. The arguments of r.add are the level, the subject, the advice, and then the finding.
 func Views(r *Report, c census.Census, best *client.Cluster, level Level) {
+	// The responses come from more than one cluster (split brain).
 	if split := c.Split(); split != nil {
 		r.add(level, "cluster", census.SplitAdvice, "%s", split.Finding)
 		return // only the operator knows which cluster is the right one
