@@ -86,7 +86,7 @@ func startArchive(ctx context.Context, group *supervise.Cluster) error {
 	}
 	marker := filepath.Join(group.Dir, "archive-started-"+cluster.ClusterID)
 	// The empty marker file records that this function has switched the archive on before. A folder of bases (copies of the
-	// state) in the archive shows that it was switched on in another way, or by a version that wrote no marker. Either one is enough.
+	// state) in the archive shows that it was switched on in another way, or by a version without markers. Either is enough.
 	for _, proof := range []string{marker, filepath.Join(supervise.ArchiveIn(group.Dir), cluster.ClusterID, "base")} {
 		if _, err := os.Stat(proof); !errors.Is(err, os.ErrNotExist) {
 			return err
