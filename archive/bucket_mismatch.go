@@ -55,6 +55,8 @@ func (n *node) readView(ctx context.Context, cluster string) bucketView {
 // findFolder reads the owner object until it succeeds, as soon as the cluster has packs of its own. The cluster checks a node
 // only when the archive is switched on, and when the node joins. Without this check, a follower that is restarted with a wrong
 // location or wrong credentials would look healthy until somebody reads an old run from it.
+//
+// While the problem lasts, it is stored in n.misplaced, from which the archive's status reports it.
 func (n *node) findFolder(ctx context.Context) {
 	defer n.misplaced.Store(nil)
 	if n.await(ctx, hasOwnPacks) != nil {
@@ -82,7 +84,8 @@ func (n *node) findFolder(ctx context.Context) {
 	}
 }
 
-// hasOwnPacks reports whether the cluster has written packs. Then it has also written the owner object.
+// hasOwnPacks reports whether the cluster has written packs, which are the objects with archived runs. Then it has also written
+// the owner object. Inherited packs do not count: an earlier cluster has written them, from which this one was restored.
 func hasOwnPacks(s *fsm.ArchiveState) bool { return s.Packs > s.InheritedPacks }
 
 // checkMembers returns an error unless the bucket works and all members that respond see it. If the folder has no owner
@@ -103,8 +106,8 @@ func (l *leader) checkMembers(ctx context.Context) error {
 		if err == nil {
 			err = l.compareViews(found, l.views(ctx, peers))
 		}
-		// If the folder may belong to another cluster, nothing must be written to it. But the check passes, and the status shows the
-		// conflict when the archive is on.
+		// After a conflict, the folder may belong to another cluster, so nothing must be written to it. The check ends here, but
+		// passes, because err is nil. The status shows the conflict when the archive is on.
 		if err != nil || l.conflictWith(ctx, found) != nil {
 			return err
 		}
@@ -117,6 +120,7 @@ func (l *leader) checkMembers(ctx context.Context) error {
 		if err != nil || l.State.Archive().Enabled { // if it is on, the status shows what fails
 			return err
 		}
+		// Try each kind of request. If the time of the check has run out meanwhile, only a rejection by the bucket counts.
 		if err := bucket.Try(ctx, l.folder, trialKey); ctx.Err() == nil || bucket.Refused(err) {
 			return err
 		}

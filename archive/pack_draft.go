@@ -15,8 +15,9 @@ import (
 	"github.com/runlog/runlog/internal/tempfile"
 )
 
-// draft is a pack that is not uploaded yet. While runs are added, it also collects their rows for the Parquet tables, and their
-// words for the search index. The pack is in a file, because a run can be larger than memory.
+// draft is a pack that is not uploaded yet. A pack is an object in the bucket with many ended runs. While runs are added, the
+// draft also collects their rows for the Parquet tables, and their words for the search index. The pack is in a file, because a
+// run can be larger than memory.
 type draft struct {
 	file    *os.File
 	buffer  *bufio.Writer

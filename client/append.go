@@ -23,7 +23,7 @@ type Appended struct {
 	Duplicate       bool   `json:"duplicate"`
 	CancelRequested bool   `json:"cancelRequested"`
 	ExpiresInMs     *int64 `json:"expiresInMs"` // remaining time of the lease
-	Token           Token  `json:"-"`
+	Token           Token  `json:"-"`           // lets a read on any node see this write
 }
 
 // Append writes a batch to the end of its run: all events or none. It uses only the Raw field of each event and
@@ -50,7 +50,7 @@ func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
 	}
 	// Count this append as in progress until it returns. The count decides when the client opens an append stream.
 	defer c.streams.enter()()
-	a, err := c.do(ctx, r)
+	resp, err := c.do(ctx, r)
 	if err != nil {
 		if done, ok := c.resolve(ctx, b, err); ok {
 			return done, nil
@@ -58,10 +58,10 @@ func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
 		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, err)
 	}
 	var done Appended
-	if err := decode(a, &done); err != nil {
+	if err := decode(resp, &done); err != nil {
 		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, err)
 	}
-	done.Token = Token(a.header.Get(tokenHeader))
+	done.Token = Token(resp.header.Get(tokenHeader))
 	return done, nil
 }
 

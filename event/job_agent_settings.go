@@ -5,11 +5,12 @@ const MaxAgents = 1000
 
 // AgentSettings is what an operator has set for all runs of an agent. The zero value sets nothing. Its JSON is part of the API.
 type AgentSettings struct {
-	// Paused says that no host gets the agent's runs, and stops their takeover windows. Runs that have a host go on.
+	// Paused says that no host gets the agent's runs. Runs that have a host go on. The pause also stops the takeover window of
+	// the others, which is the time after which the cluster ends a run without a host.
 	Paused bool `json:"paused,omitempty"`
 	// Concurrency is the most runs on hosts, over all tenants. With 0 there is no limit.
 	Concurrency int `json:"concurrency,omitempty"`
-	// KeepWaiting is [Job.KeepWaiting] for each run that claims can get.
+	// KeepWaiting lets the runs wait for a host without a time limit. It is [Job.KeepWaiting] for each run that claims can get.
 	KeepWaiting bool `json:"keepWaiting,omitempty"`
 }
 
@@ -80,7 +81,7 @@ type SetAgent struct {
 // PauseAgents sets [Agents.Paused]. The pauses of single agents stay as they are.
 type PauseAgents struct{ Paused bool }
 
-// MaxAnnouncedAtResume is the number of runs that the end of a pause announces as ready. There can be very many more.
+// MaxAnnouncedAtResume limits the runs that the change feed reports as ready when a pause ends. Many more can have become ready.
 const MaxAnnouncedAtResume = 100
 
 // Kind returns the command's number.

@@ -11,6 +11,12 @@ import (
 
 // A retry is a new run that continues a failed one: finished steps keep their results, and the failed step runs again. This
 // file has what a retry inherits, and the reasons why a run cannot be retried.
+//
+// A request for a retry can have two options. With "force", the retry is created in spite of some obstacles. With "from", it goes
+// back to the step with that name, so that this step and the later ones run again even if they have finished.
+//
+// A deferred child is a run that starts only after its caller has ended, for example to clean up. A level is a version of the
+// rules that all nodes use.
 
 // RetriedSteps is what a retry continues from the failed runs before it. Its host treats the records as those of an earlier
 // host of its own run. The JSON is part of the API.
@@ -25,9 +31,9 @@ type RetriedSteps struct {
 
 // RetriedRecord is a step record of a failed run.
 type RetriedRecord struct {
-	// Event is the content of the record, such as {"begin":"model#2"}.
+	// Event is the content of the record. For example, {"begin":"model#2"} says that the step "model#2" has begun.
 	Event json.RawMessage `json:"event"`
-	// Events are the events directly before the record to which it refers.
+	// Events are the events that the record refers to. In the log, they stand directly before it.
 	Events []json.RawMessage `json:"events,omitempty"`
 	// Optional says that the step began after a failure that is tried again. So the agent need not call it. If the agent
 	// calls it, a stored outcome counts.
@@ -58,7 +64,7 @@ const (
 	RetryCannotUndo RetryObstacle = "cannot_undo"     // something after the step in from cannot run again
 )
 
-// Forceable reports whether a retry with force passes the obstacle.
+// Forceable reports whether a retry with force is created in spite of the obstacle.
 func (o RetryObstacle) Forceable() bool {
 	return o == RetryLaterStep || o == RetryCleanedUp || o == RetryChild
 }
@@ -66,13 +72,13 @@ func (o RetryObstacle) Forceable() bool {
 // NotRetryable: no run can continue this one.
 type NotRetryable struct {
 	Reason RetryObstacle `json:"reason"`
-	// Step is the later step, or the call of the child, by its name in the step records.
+	// Step names the step that is the obstacle, as the step records do. For a child, it is the step that has called the child.
 	Step string `json:"step,omitempty"`
 	// ChildRunID is set if the obstacle is in a child whose failure has ended the run.
 	ChildRunID RunID `json:"childRunId,omitempty"`
 	// Again is set if force would allow a retry from a step. It has the steps that may then run again, finished or not.
 	Again *StepNames `json:"again,omitempty"`
-	// Limit is set if more later runs have followed than force can pass. It is that number, [MaxPassedRuns].
+	// Limit is set if the thread has more runs after the failed one than force can skip. It is that number, [MaxPassedRuns].
 	Limit int `json:"limit,omitempty"`
 }
 
@@ -158,22 +164,25 @@ const RetryKey = "runlog.retry"
 // ByCause and ByCancel record which rules applied when it was created.
 type RetryNote struct {
 	Leftover // transcripts and other projections leave these messages and calls out
-	// ByCause says that the failure that has ended the agent runs again, and that open waits start again. Retries from
-	// before [LevelEndings] lack it, and keep the records with which they began.
+	// ByCause turns on two rules. The step whose failure has made the agent throw always runs again. And sleeps and timeouts that
+	// were still open start again. Retries from before [LevelEndings] lack it.
 	ByCause bool `json:"byCause,omitempty"`
-	// ByCancel says that a cancel is undone with the failure that has caused it, and that a race counts if the program has
-	// stored it. Retries from before [LevelCancelCauses] lack it, and keep the records with which they began.
+	// ByCancel turns on two more rules. If step A has failed and the program has therefore cancelled step B, then B runs again
+	// together with A. And a step keeps its failure or its cancel if the program has stored that it lost a race. Retries from
+	// before [LevelCancelCauses] lack it.
 	ByCancel bool `json:"byCancel,omitempty"`
-	// RetryKept also tries the steps in [RetryDoubts] again, here and in the children that the retry continues. It needs ByCancel.
+	// RetryKept also runs the steps again whose outcome a retry would keep only by a guess ([RetryDoubts]). This includes those
+	// in the children that the retry continues. It needs ByCancel.
 	RetryKept bool `json:"retryKept,omitempty"`
-	// Forced is [Run.Forced]: the retry passes each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
+	// Forced is [Run.Forced]: the retry ignores each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
 	Forced bool `json:"-"`
-	// From names a top-level step. The retry gets what a takeover at its first begin would have got. It needs [LevelLifetimes].
-	// Calls then has an id once for each call with that id.
+	// From names the top-level step to which the retry goes back. The host gets the records that it would have got if it had
+	// taken over when that step first began. If several of the calls that are left out have the same id, Leftover.Calls has that
+	// id once for each. From needs [LevelLifetimes].
 	From string `json:"from,omitempty"`
-	// MayPass lets the plan of a forced retry pass later runs. It needs [LevelIdleRuns].
+	// MayPass allows a forced retry although the thread has later runs, if these have done nothing. It needs [LevelIdleRuns].
 	MayPass bool `json:"-"`
-	// Passed has the later runs of the thread that have ended without a step, a child, a tool call or a reply, the oldest first.
+	// Passed has these later runs, the oldest first. Each has ended without a step, a child, a tool call or a reply.
 	Passed []RunID `json:"passed,omitempty"`
 }
 
@@ -195,7 +204,7 @@ func PassedBy(started []byte) (runs []RunID) {
 	return runs
 }
 
-// DeferredCopy returns the call with which a retry defers a child of the failed run again.
+// DeferredCopy returns the id of a call. A retry makes a copy of a deferred child of the failed run, and calls it with this id.
 func DeferredCopy(retry, child RunID) CallID { return CallOf(string(retry) + "\x00" + string(child)) }
 
 // Leftover has the ids of the messages and calls that a failed run has left unfinished, or has made after [RetryNote.From]. Its JSON is stored.
@@ -226,6 +235,8 @@ type RetryDoubts struct {
 	Open []string
 }
 
+// decodeAcquireAnyLease reads an [AcquireLease] of a host that supports retries, and so may get any run. The flag has no bytes of
+// its own: the command's kind implies it.
 func decodeAcquireAnyLease(w *wireDecoder) Command {
 	c := decodeAcquireNamedLease(w).(AcquireLease)
 	c.KnowsRetries = true

@@ -14,13 +14,17 @@ import (
 
 // A run can wait for three things: a time (sleep), a message (inbox), or its children (calls). It can give up its host or
 // its concurrency slot meanwhile. This file has the commands for that, the ids and results of calls, and the inbox's records.
+//
+// A call creates a child run, in a thread of its own. A deferred child starts only after its caller has ended. A message for an
+// open run arrives as a queued run in the same thread. These queued runs are the open run's inbox. When it "takes" one, it adds
+// that run's messages to its own conversation.
 
 // Await says what ends the wait of a run. The first of these things is enough. The zero value waits for nothing.
 type Await struct {
 	Until   Time // 0: no time
 	Message bool // its inbox is not empty
 	Calls   bool // a run that it has called has ended
-	Caller  bool // the run that has deferred it has ended
+	Caller  bool // it is a deferred child, and its caller has ended
 	// Retry is set if the run already had its turn in the thread, and then the failed run before it was retried. The retry
 	// goes first, so this run waits for its end.
 	Retry bool
@@ -50,8 +54,8 @@ type ReleaseToWait struct {
 	Calls   []CallID
 }
 
-// SetPlace gives up the slot of a held run in its [Limit], or takes it back. If the run must wait for a slot, Result.Run
-// has a Wait.
+// SetPlace gives up the concurrency slot ("place") that a run with a host has in its [Limit]. If Yield is false, it takes the
+// slot back. If the run must wait for a slot, Result.Run has a Wait.
 type SetPlace struct {
 	Run   RunID
 	Epoch Epoch
@@ -84,6 +88,7 @@ func WaitingEvent(w Wait) Event {
 	if w.Until != 0 {
 		until = `,"until":` + strconv.FormatInt(int64(w.Until), 10)
 	}
+	// closers is used here only to build the JSON of one event.
 	var c closers
 	c.add(Header{Type: TypeCustom}, `"name":"`+WaitingEventName+`","value":{"for":`, quote(string(w.For)), until, "}")
 	return c.events[0]
@@ -104,7 +109,7 @@ func CallOf(key string) CallID {
 	return CallID(sum[:8])
 }
 
-// Thread returns the child's thread. The first run in it has the same id. It can be too long for an id.
+// Thread returns the child's thread. The first run in it has the same id. The result can be longer than an id may be.
 func (c CallID) Thread(caller ThreadID) ThreadID {
 	return caller + "/" + ThreadID(hex.EncodeToString(c[:]))
 }
@@ -139,8 +144,8 @@ type Call struct {
 	Cause json.RawMessage `json:"cause,omitempty"`
 }
 
-// CauseOfFailure returns the cause in a step record with the failure of an agent, or nil for any other event. If the failure
-// has no cause, it is the cause itself, without its stack.
+// CauseOfFailure returns the field "cause" of a step record with the failure of an agent, or nil for any other event. If the
+// failure has no such object, the result is the failure itself, without its stack.
 func CauseOfFailure(raw []byte) json.RawMessage {
 	failure := recordField(raw, "failure")
 	if !scan.IsObject(failure) {
@@ -162,19 +167,21 @@ func CauseOfFailure(raw []byte) json.RawMessage {
 // Returned returns the value in a step record with the result of an agent, or nil for any other event.
 func Returned(raw []byte) json.RawMessage { return recordField(raw, "returned") }
 
-// UnsetKey is a field of a run's metadata. A typed input loses in JSON which of its fields were not set, so a host's client
-// library describes them here. A deferred child has this field in the metadata of its RUN_STARTED. The cluster does not read
-// the description.
+// UnsetKey is a field of a run's metadata. If a child's input is a typed object, its JSON does not show which fields the program
+// has set, and which only have their default. So the client library of the caller's host describes the unset fields here. A
+// deferred child has this field in the metadata of its RUN_STARTED. The cluster does not read the description.
 const UnsetKey = "runlog.unset"
 
-// UnsetOfResult returns that description for the result of an agent from its last step record, or nil for any other event.
+// UnsetOfResult returns the same description as [UnsetKey] has, but for the result of an agent. raw is the agent's last step
+// record. For any other event, it returns nil.
 func UnsetOfResult(raw []byte) json.RawMessage { return recordField(raw, "unset") }
 
 // TakenEventName is the name of the CUSTOM event that brings the messages of a queued run into the run that takes them. Its
 // value is {"runId", "messages"}.
 const TakenEventName = "runlog.taken"
 
-// MaxInboxBytes is how many bytes of RUN_STARTED events one inbox takes. The append that takes them has each input twice.
+// MaxInboxBytes is how many bytes of RUN_STARTED events one inbox takes. The limit is halved, because the host gets each message
+// twice: in the input of the queued run, and in the events that add it to the conversation.
 const MaxInboxBytes = MaxEventBytes/2 - MaxBatchBytes
 
 // TakeRecord returns the step record that takes the queued run at that position of the thread.
@@ -185,7 +192,8 @@ func TakeRecord(n Ordinal) []byte {
 // maxTakeRecordBytes is the size above which an event is no [TakeRecord]. It leaves room for a host that formats its JSON.
 const maxTakeRecordBytes = 256
 
-// Takes returns the position that a [TakeRecord] names, bare or wrapped. ok is false for any other event.
+// Takes returns the position that a [TakeRecord] names. The record can be in the envelope of [Wrap]. ok is false for any other
+// event.
 func Takes(e *Event) (n Ordinal, ok bool) {
 	if e.Header.Type != TypeRaw || len(e.Raw) > maxTakeRecordBytes || !bytes.Contains(e.Raw, []byte(`"takes"`)) {
 		return 0, false

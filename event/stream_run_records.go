@@ -14,6 +14,8 @@ import (
 // A run that is written through Durable Streams can contain records instead of bare events. A record has the format of
 // TanStack AI's durable delivery, {"v":1,"seq":n,"chunk":{…}}, and its chunk is one AG-UI event. The log keeps the
 // records byte for byte. Code that needs the event takes this part of the record.
+//
+// In this file, "record" always means such an envelope, and not a [Record] of the log.
 
 // MaxRecordSeq is the largest number of a record, because JavaScript cannot represent larger integers exactly.
 const MaxRecordSeq = 1<<53 - 1
@@ -33,6 +35,7 @@ func Wrap(dst []byte, seq uint64, event []byte) []byte {
 func Unwrap(raw []byte) (seq uint64, event []byte, ok bool) {
 	var version, number []byte
 	fields := scan.Members(raw)
+	// seen counts the fields v, seq and chunk. A record has exactly three of them.
 	for seen := 0; ; seen++ {
 		name, value, more := fields.Next()
 		if !more {
@@ -69,17 +72,17 @@ func rewrapped(record, event []byte) []byte {
 func ParseMessages(messages [][]byte) (events []Event, seqs []uint64, err error) {
 	events = make([]Event, len(messages))
 	for i, m := range messages {
-		seq, chunk, record := Unwrap(m)
-		if i > 0 && record != (seqs != nil) {
+		seq, chunk, isRecord := Unwrap(m)
+		if i > 0 && isRecord != (seqs != nil) {
 			return nil, nil, &InvalidEvent{i, "bare events and records do not mix"}
 		}
-		if !record {
+		if !isRecord {
 			chunk = m
 		} else {
 			seqs = append(seqs, seq)
 		}
 		switch {
-		case record && (!utf8.Valid(m) || !gjson.ValidBytes(m) || scan.Depth(m) > MaxDepth):
+		case isRecord && (!utf8.Valid(m) || !gjson.ValidBytes(m) || scan.Depth(m) > MaxDepth):
 			return nil, nil, &InvalidEvent{i, "the record is not valid JSON, or nests too deep"}
 		case len(m) > MaxEventBytes:
 			return nil, nil, &InvalidEvent{i, fmt.Sprintf("the message has %d bytes; at most %d are allowed", len(m), MaxEventBytes)}
@@ -87,8 +90,10 @@ func ParseMessages(messages [][]byte) (events []Event, seqs []uint64, err error)
 		if events[i], err = ParseEvent(chunk); err != nil {
 			return nil, nil, &InvalidEvent{i, err.Error()}
 		}
+		// The log stores the whole record. ParseEvent returns the same memory unless it has corrected the event. A corrected
+		// event must be put into its record again.
 		switch {
-		case !record:
+		case !isRecord:
 		case &events[i].Raw[0] == &chunk[0]: // ParseEvent has corrected nothing
 			events[i].Raw = m
 		default:

@@ -13,6 +13,10 @@ import (
 )
 
 // This file handles the JSON-RPC messages of ACP clients. [endpoint.handle] routes each one by its method.
+//
+// A session of ACP is a thread in the log, and clients know it by the thread's id. The agent has its own, "native" id for it. The
+// session's [record] is stored in the log, and has what any host needs to open the session again, such as its parameters and
+// settings. A client gets the updates of its sessions through its event stream, a long HTTP response.
 
 // message is a message from a client, with the parameters that the host reads.
 type message struct {
@@ -23,7 +27,7 @@ type message struct {
 }
 
 const (
-	// methodPrompt is the request whose response comes through the stream.
+	// methodPrompt is the request whose response comes later, through the client's event stream.
 	methodPrompt = "session/prompt"
 	// replayWait is how long the response to session/load waits for the replay in the stream.
 	replayWait = 10 * time.Second
@@ -77,11 +81,11 @@ func (h *endpoint) initialize(ctx context.Context, m message) (json.RawMessage, 
 	if m.agent != "" && m.agent != h.cfg.Agent {
 		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: fmt.Sprintf("this host runs the agent %q, not %q", h.cfg.Agent, m.agent)}
 	}
-	p, err := h.agent.ensureRunning(ctx)
+	agentProcess, err := h.agent.ensureRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return p.capabilities.Offered, nil
+	return agentProcess.capabilities.Offered, nil
 }
 
 // newSession creates a session of the agent, and its thread.
@@ -89,7 +93,7 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 	if h.stopping.Load() {
 		return nil, errStopped
 	}
-	p, err := h.agent.ensureRunning(ctx)
+	agentProcess, err := h.agent.ensureRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +104,8 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 	params := encode(fieldsOf(m.Params))
 	s.stored.mu.Lock()
 	defer s.stored.mu.Unlock()
-	response, err := h.restorer.openNative(ctx, p, s, params)
+	// Create the session in the agent, and then its thread with the first version of its record.
+	response, err := h.restorer.openNative(ctx, agentProcess, s, params)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +113,7 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 	if err := h.records.create(ctx, s, first); err != nil {
 		return nil, err
 	}
-	s.setOpen(params)
+	s.setOpen(params) // records that the agent has the session open, with these parameters
 	h.connections.join(m.connection, s.id, event.ThreadCursor{})
 	return encode(withSession(response, string(s.id))), nil
 }

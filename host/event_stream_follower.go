@@ -54,8 +54,9 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	})
 }
 
-// findPrompt returns the prompt to which the end of the current run is the response. A stream that begins inside a run does not see
-// the run's start, which names it. ok is false if the stream must end.
+// findPrompt returns the client's session/prompt request that the run at this position executes. The end of the run becomes the
+// response to that request. The run's first event names the request, but a stream that begins inside the run does not see that
+// event. ok is false if the stream must end.
 func (f *follower) findPrompt(at event.ThreadCursor) (prompt *translation.Request, ok bool) {
 	for {
 		prompt, err := promptRequestAt(f.ctx, f.h.cfg.Client, f.session, at)
@@ -72,6 +73,7 @@ func (f *follower) findPrompt(at event.ThreadCursor) (prompt *translation.Reques
 // sendReplay sends a replay to a client that is at position, and returns its new position.
 func (f *follower) sendReplay(position event.ThreadCursor, r *replay) event.ThreadCursor {
 	reader := translation.NewReader(string(f.session), f.connection, nil)
+	// Question converts the interrupt back to the agent's permission request.
 	interrupt := reader.Question(r.interrupt)
 	if r.withConversation {
 		position = f.sendConversation(reader, position, r.until)
@@ -150,7 +152,7 @@ func (f *follower) read(from event.ThreadCursor, do func(event.ThreadRecord) boo
 	}
 }
 
-// isSessionGone reports whether a session has been deleted.
+// isSessionGone reports whether a session has been deleted. A position that the thread does not have counts as that, too.
 func isSessionGone(err error) bool {
 	return errors.Is(err, event.ErrOffsetOutOfRange) || errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)
 }

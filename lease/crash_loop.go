@@ -14,6 +14,14 @@ import (
 // keeps other suspects off its host only for a limited time, its probe. If the host is alive after the probe, the suspect has
 // passed it, and counts like any other run. If the host dies later, the next probe is twice as long. So in the end, even a
 // slow crash happens during a probe.
+//
+// An [offer] is a run that hosts can claim, with its lease (offer.item). A run is "promised" from the moment at which the leader
+// picks it for a claim until that claim is applied. A run's suspicion has these counts:
+//
+//   - Deaths: the hosts that have died with the run. With one or more, it is a suspect.
+//   - Strikes: the deaths that count against the run, because its company was 1.
+//   - LateDeaths: the deaths with an unknown company. Most came after a probe, and each doubles the next probe.
+//   - AtOnce: how many suspects its host may have, including itself. 0 means any number.
 
 // holders has the runs of each host: those with a live lease, and those that are promised to its claims.
 type holders map[hostID]*holder
@@ -110,6 +118,7 @@ func (hs holders) recordDeath(id hostID) {
 // suspicion returns what the run's suspicion will be when a claim has got it.
 func (o *offer) suspicion() event.Suspicion {
 	s := o.dispatch.OrZero().Suspicion
+	// The lease has expired, so the next claim records one more death.
 	if o.item.state == event.LeaseStateLapsed {
 		return s.AfterDeath(int(max(0, o.company)))
 	}
@@ -129,6 +138,7 @@ func (o *offer) suspicionOnHost() event.Suspicion {
 
 // recordAlive is called when the host of a run has renewed its lease. A suspect can pass its probe by this.
 func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
+	// The lease has a new end, so deferExpiry may extend it again.
 	it.deferred = false
 	o := it.offer
 	if o == nil || it.probed || it.state != event.LeaseStateHeld {
@@ -143,10 +153,9 @@ func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 
 // probeOf returns how long a suspect keeps other suspects off its host.
 //
-// A caller dies together with its child. So the caller's probe would double with each death that the child causes. But that
-// probe must only be long enough to tell the two apart. If a death has counted against the child, it came within the probes
-// of both. So one probe of twice the length shows whether the caller crashes by itself. If the next death counts against the
-// child again, the caller is not the cause.
+// Usually that is firstProbe, doubled for each late death. It differs for a caller whose child is a suspect that waits for a
+// host. A caller dies together with its child, so its probe would double with each death that the child causes. But the caller's
+// probe must only be long enough to tell the two apart.
 func (rr *readyRuns) probeOf(o *offer) time.Duration {
 	lateDeaths := o.suspicionOnHost().LateDeaths
 	child := rr.suspects.first(o.thread())
@@ -154,11 +163,15 @@ func (rr *readyRuns) probeOf(o *offer) time.Duration {
 		return firstProbe << lateDeaths
 	}
 	switch s := child.suspicion(); s.Strikes {
+	// No death has counted against the child yet. The caller's probe is at most as long as the child's.
 	case 0:
 		return firstProbe << min(lateDeaths, s.LateDeaths)
+	// One death has counted against the child, so it came within the probes of both. A probe of twice the child's length shows
+	// whether the caller crashes by itself.
 	case 1:
 		return 2 * firstProbe << s.LateDeaths
 	}
+	// Further deaths have counted against the child, so the caller is not the cause.
 	return firstProbe
 }
 
@@ -186,7 +199,7 @@ func (below suspectsBelow) remove(o *offer) {
 	}
 }
 
-// first returns the caller's suspect descendant with the lowest rank, or nil.
+// first returns the caller's suspect descendant that comes first in the order in which claims get runs, or nil.
 func (below suspectsBelow) first(caller event.ThreadID) (first *offer) {
 	for o := range below[caller] {
 		if first == nil || o.rank.before(first.rank) {

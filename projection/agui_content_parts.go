@@ -10,8 +10,8 @@ import (
 
 // The content of a message can be a list of parts: texts, images, documents and so on. This file brings such a list into the
 // form that transcripts have. The results of tools are converted to parts, attachments of clients before AG-UI 1.0 get the
-// current form, and unknown fields are dropped. A part of an unknown type is kept as it was sent, while the published client
-// ignores it.
+// current form, and unknown fields are dropped. A part of an unknown type is kept as it was sent. In this, runlog differs from
+// AG-UI's own client library, which ignores such a part.
 
 // fieldRule says which values a field of a part or of a source can have.
 type fieldRule byte
@@ -91,6 +91,7 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]fieldRule) (
 	if !scan.IsString(typ) {
 		return dst, partUnknown
 	}
+	// keyBytes decodes a JSON string.
 	allowed, ok := kinds[string(keyBytes(typ))]
 	if !ok {
 		return dst, partUnknown
@@ -148,7 +149,7 @@ func (m *message) contentParts() (parts []json.RawMessage) {
 	return parts
 }
 
-// withParts returns a copy with another content.
+// withParts returns a copy with another content. The copy's cached hash is reset to 0, which means "not computed".
 func (m *message) withParts(parts []json.RawMessage) *message {
 	copied := *m
 	copied.kind, copied.text, copied.hash = contentJSON, export.AppendArray(nil, parts), 0

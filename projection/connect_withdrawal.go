@@ -7,8 +7,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Withdraws reports whether an event withdraws a message or a call. A host withdraws what a step has left unfinished, before that
-// step runs again. A joined client then needs [Joined.Withdrawal] instead of [Joined.Event].
+// A step can stop in the middle of a message or a tool call. Before the step runs again, its host "withdraws" the unfinished
+// part: it writes an END event with a mark in its metadata, and transcripts drop the message or the call. This file makes a live
+// AG-UI client drop it, too. [Joined] converts the events for such a client, which has joined a run after its start.
+
+// Withdraws reports whether an event withdraws a message or a call. For such an event, call [Joined.Withdrawal] instead of
+// [Joined.Event].
 func Withdraws(raw []byte) bool {
 	// Most events need no parsing. But JSON can also spell the key with escapes such as \u0077.
 	if !bytes.Contains(raw, []byte("withdrawn")) && !bytes.Contains(raw, []byte(`\u00`)) {
@@ -26,6 +30,8 @@ const withdrawnActivity = `"` + event.WithdrawnKey + `"`
 // that the client joined with, and must end with this event.
 func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 	t := transcript.(*transcriptFold)
+	// Give the event the ids that the client knows. Tell then returns the events to send, corrected so that the client accepts
+	// them.
 	raw = j.names.Event(raw)
 	snapshot := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
 	out = append(j.Tell(raw), j.Tell(append(snapshot, '}'))...)
@@ -46,9 +52,11 @@ func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 // an event that turns it into an activity. Otherwise it returns nil.
 func (t *transcriptFold) replaceReasoning(end []byte) []byte {
 	var f eventFields
+	// Only the end of a reasoning message counts, and only if the transcript no longer has that message.
 	if !f.parse(end) || f.typ != event.TypeReasoningMessageEnd || !f.has(fMessageID) || t.conv.byID[string(f.key(fMessageID))] != nil {
 		return nil
 	}
+	// If other reasoning is left, the snapshot has it, and so removes the withdrawn message by itself.
 	for e := t.conv.head; e != nil; e = e.next {
 		if e.msg.role == roleReasoning {
 			return nil

@@ -43,12 +43,12 @@ func (f *failure) end(err error) {
 	})
 }
 
-// check reports whether the node's store works. After a failure, it stays not ready.
-func (f *failure) check(store string) Check {
+// check returns the readiness check of the log store, whose name is storeName. After a failure, the check never passes again.
+func (f *failure) check(storeName string) Check {
 	if err := f.first.Load(); err != nil {
 		return Check{"store", false, (*err).Error()}
 	}
-	return Check{"store", true, store}
+	return Check{"store", true, storeName}
 }
 
 // failStop stops the node because its log store failed or hangs. If this node is the leader, it first asks another
@@ -57,8 +57,9 @@ func (n *Node) failStop(err error) {
 	n.failure.markDamaged(err)
 	// The node stops being ready at once. Its process is told to exit only after the nomination below.
 	n.failure.first.CompareAndSwap(nil, &err)
-	// Before the node is open, its parts do not exist, or this goroutine must not read them yet. The role is read here and not
-	// in the goroutine below, because Raft gives up leadership as soon as the store's error reaches it.
+	// started returns an error until the node is open. Before that, its parts do not exist, or this goroutine must not read them.
+	// The role is read here and not in the goroutine below, because Raft gives up leadership as soon as it gets the store's
+	// error.
 	leads := n.started() == nil && n.leaderTransfer.leads()
 	go func() {
 		if leads {
@@ -70,7 +71,8 @@ func (n *Node) failStop(err error) {
 
 // Abandon leaves the cluster without using the disk, which may hang. If this node is the leader, another voter takes
 // over. All connections to other nodes are closed. Abandon returns within two seconds. Then the process should exit.
-// It may be unable to while a system call hangs, and open sockets would let other nodes and clients wait.
+// But a process may be unable to exit while a system call hangs. Its open sockets would then keep other nodes and clients
+// waiting.
 func (n *Node) Abandon() {
 	if n.leaderTransfer.leads() {
 		n.leaderTransfer.nominateBest()

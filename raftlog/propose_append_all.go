@@ -47,7 +47,8 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 
 	until := time.Now().Add(c.leaderWait)
 	outcomes := c.sendAll(ctx, encoded)
-	// Deliver the final outcomes at once. again gets the positions of the appends that need a retry.
+	// Deliver the final outcomes at once. A temporary rejection, as by an overloaded leader, is final here: the caller gets it.
+	// again gets the positions of the appends that need a retry.
 	results, finishedBytes := make([]Answer, 0, len(encoded)), 0
 	var again []int
 	for i, o := range outcomes {
@@ -79,7 +80,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 	retries.Wait()
 }
 
-// countResult counts the result of a proposal.
+// countResult counts the result of the append at position i in the metrics, logs an unknown outcome, and returns the Answer.
 func (c *committer) countResult(i int, r event.Result, err error) Answer {
 	c.metrics.outcome(outcomeName(r, err))
 	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no response
@@ -100,6 +101,7 @@ func (c *committer) sendAll(ctx context.Context, encoded [][]byte) []outcome {
 	if !c.leadership.hasLeader() {
 		return fail(errNotAppended)
 	}
+	// false says that the commands come from this node, and were not forwarded by another one.
 	queued, err := c.queue.add(make([]queuedCommand, 0, len(encoded)), false, encoded...)
 	if err != nil {
 		return fail(errNotAppended)
@@ -137,6 +139,7 @@ func byRun(appends []*event.Append, positions []int) map[event.RunID][]int {
 func (c *committer) resume(ctx context.Context, cmd event.Command, encoded []byte, o outcome, until time.Time) (event.Result, error) {
 	p := proposal{committer: c, cmd: cmd, encoded: encoded, deadline: time.NewTimer(time.Until(until))}
 	defer p.deadline.Stop()
+	// The channel signals the next change of the leader, which ends the pause before the second attempt.
 	changed := c.leadership.changed.C()
 	if r, final, err := p.evaluate(ctx, o); final {
 		return r, err

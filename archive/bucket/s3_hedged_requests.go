@@ -12,11 +12,12 @@ import (
 
 const (
 	// hedgeAfter is the time without a response after which a request is sent once more. Each hedgeRate bytes of its body
-	// add a second. With maxCopies, two hanging requests in a row still keep the backup within its 5 s.
+	// add a second. maxCopies counts the original request, too. The continuous backup may be at most 5 s behind the cluster, and
+	// these values keep that promise even if two requests in a row hang.
 	hedgeAfter = 1500 * time.Millisecond
 	hedgeRate  = 8 << 20
 	maxCopies  = 3
-	// hedgedBytes is the largest body that is sent more than once.
+	// hedgedBytes is the largest body that is sent more than once. [transport.RoundTrip] keeps larger ones away from the hedger.
 	hedgedBytes = 16 << 20
 	// hedgeRest is how long no copies are sent after copies have not helped.
 	hedgeRest = 10 * time.Second

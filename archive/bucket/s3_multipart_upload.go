@@ -108,7 +108,8 @@ func (s *s3) complete(ctx context.Context, key string, size int64, request func(
 	}
 }
 
-// mayStillComplete reports whether the server can still be joining the parts after this error.
+// mayStillComplete reports whether the server can still be joining the parts after this error. It cannot if a retention policy
+// or a lock protects the object, if it does not implement the request, or after a status 4xx that is not temporary.
 func mayStillComplete(err error) bool {
 	status := responseOf(err).StatusCode
 	return !locked(responseOf(err)) && status != http.StatusNotImplemented &&
@@ -129,6 +130,7 @@ func (s *s3) hasSize(ctx context.Context, key string, size int64) (bool, error) 
 	return len(rest) == 1, err
 }
 
+// DropUnfinished aborts the uploads below prefix that began before the given time, so that the server removes their parts.
 func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time) error {
 	const action = "remove unfinished uploads in"
 	if err := checkPrefix(prefix); err != nil {
@@ -136,7 +138,9 @@ func (s *s3) DropUnfinished(ctx context.Context, prefix string, before time.Time
 	}
 	uploads, err := s.listUploads(ctx, prefix)
 	if err == nil && len(uploads) == 0 {
-		uploads, _ = s.listUploads(ctx, "") // MinIO takes a prefix as a whole key. Other servers may reject this request
+		// MinIO takes the prefix for a whole key, and so finds nothing. List all uploads instead. Other servers may reject that
+		// request, so its error is ignored.
+		uploads, _ = s.listUploads(ctx, "")
 	}
 	if err != nil {
 		return s.failed(action, prefix, err)

@@ -33,8 +33,8 @@ var slowRuns struct {
 	warned map[slowRun]bool
 }
 
-// timeReplay returns the function that says that this host has caught up with the earlier ones. That function warns of a slow
-// replay of many steps, once for each run. The host has begun to read the run at began.
+// timeReplay starts to measure a replay. began is when the host began to read the run. Call caughtUp when the host has replayed
+// the steps of the earlier hosts. It warns if there were many and that was slow, once for each run.
 func (x *execution) timeReplay(began time.Time) (caughtUp func()) {
 	run := x.handle.Run()
 	if run.Tail <= smallRun {
@@ -42,6 +42,7 @@ func (x *execution) timeReplay(began time.Time) (caughtUp func()) {
 	}
 	return func() {
 		took := time.Since(began)
+		// x.probe is set only in a crash test, which gets no warning.
 		if took > slowReplay && x.journal.replayed >= manySteps && x.probe == nil && (slowRun{x.logger, run.RunID}).isNew() {
 			x.logger.Warn("runlog: the replay of a run is slow, and each wake repeats it. "+
 				`Continue in a new run (see "Agents that never end" in queues.md), and put slow code into steps`,

@@ -76,6 +76,7 @@ var compared = map[event.Type][]comparedField{
 	event.TypeThinkingTextMessageEnd:   {},
 }
 
+// Fields that many types have. fieldLane names the subagent from which an event comes.
 var (
 	fieldMessageID = comparedField{name: "messageId", id: true}
 	fieldCallID    = comparedField{name: "toolCallId", id: true}

@@ -34,8 +34,8 @@ const (
 	searchBytes   = 256 << 10
 )
 
-// segment is stored text that the replay has not reproduced yet, or a bound: a position in the text that only a strict
-// event can pass.
+// segment is stored text that the replay has not reproduced yet, or a bound. A bound marks where an event such as
+// TEXT_MESSAGE_END stands in the text. The replay's deltas cannot be matched across it.
 type segment struct {
 	it   *item
 	text []byte // nil for a bound
@@ -90,7 +90,8 @@ func (a *Aligner) readNext(ctx context.Context, replayed *item) (*item, error) {
 	return it, nil
 }
 
-// buffer puts a stored item where the replay will look for it.
+// buffer puts a stored item where the replay will look for it. It also updates two counts of stored events: a.matched has those
+// that the replay has reproduced, and a.skipped those that it has left out.
 func (a *Aligner) buffer(it *item) {
 	s := &a.ahead
 	switch {
@@ -114,7 +115,8 @@ func (a *Aligner) buffer(it *item) {
 		// The event is a delta. It can also have ended a chunk stream, which is a text that was sent as *_CHUNK events. Then
 		// that text gets a bound, too.
 		for _, key := range it.closes {
-			// But not if the replay has already passed that stream: it would never reach the bound.
+			// But not if the replay has already passed that stream: it would never reach the bound. a.chunks has the streams that
+			// are open in the replay.
 			if a.chunks.has(key) || len(s.texts[key]) > 0 {
 				s.texts[key] = append(s.texts[key], segment{it: it})
 			}

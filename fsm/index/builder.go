@@ -50,7 +50,7 @@ type Builder struct {
 
 type addedRun struct {
 	Row
-	detail []byte
+	detail []byte // the encoded [Detail]: the run's thread, counts and summary
 }
 
 // NewBuilder returns a builder without runs. The builder calls pause between the parts of its work, so that the caller can
@@ -143,7 +143,8 @@ func (b *Builder) step() error {
 	return b.pause()
 }
 
-// Copy adds the run in row i of another catalog. Without withWords, a [Listed] run becomes [InPack].
+// Copy adds the run in row i of another catalog. Without withWords, a [Listed] run becomes [InPack]: its words are then only in
+// the catalog of its pack in the archive.
 //
 // To find the words of one run, all lists of its catalog must be read. So Copy only records the run in b.copies, and
 // copyWords later copies the words of all recorded runs together.
@@ -202,7 +203,7 @@ func (b *Builder) copyFrom(from *Catalog, rows map[int]uint16) error {
 	for row, run := range rows {
 		runs[row] = int(run)
 	}
-	// The words section has one line for each entry, and the lists are in the same order.
+	// The words section has a line feed, and then one line for each entry. The lists are in the same order.
 	lists := encoding.Read(source.lists)
 	for line := range bytes.Lines(source.words[1:]) {
 		var list *[]uint16
@@ -260,6 +261,7 @@ func (b *Builder) encodeRows() (rows, details []byte, rowOf []uint16) {
 	for row, i := range order {
 		run := &b.runs[i]
 		rowOf[i], details = uint16(row), append(details, run.detail...)
+		// The row stores where its detail ends, and the detail's checksum.
 		rows = run.append(rows, run.detail, len(details))
 	}
 	return rows, details, rowOf

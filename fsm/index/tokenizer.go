@@ -3,9 +3,9 @@ package index
 import "iter"
 
 // A catalog of the search index lists, for each entry, the runs that contain it. This file divides a text into entries. The
-// text has the canonical form of package words. There are three kinds of entries:
+// text has the canonical form of package words: it has no upper case, and only single spaces. There are three kinds of entries:
 //
-//   - A word is a sequence of ASCII letters, digits and other characters outside of ASCII.
+//   - A word is a sequence of ASCII letters, digits, and non-ASCII characters that are not wide (see the next item).
 //   - Chinese and Japanese have no spaces. So the characters from U+3000 to U+FFFF are called wide: each two neighbours are
 //     an entry, and so is one that stands alone. The wide characters ABC give the entries AB and BC.
 //   - A joint is a hash of the two bytes on each side of a space, such as "ed" and "ca" in "red car". Joints tell a phrase

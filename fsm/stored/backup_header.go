@@ -19,6 +19,7 @@ func ReadBackupInfo(r io.Reader) (BackupInfo, error) {
 		}
 		return b, err
 	}
+	// A backup begins with backupMagic, the length of the header in 4 bytes, and the header as JSON.
 	head, err := read(len(backupMagic) + 4)
 	if err != nil {
 		return info, err

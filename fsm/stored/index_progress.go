@@ -41,7 +41,8 @@ func (s *Store) readMark(txn *badger.Txn, key []byte) (p indexProgress, err erro
 	if err := d.done("mark of an index of threads"); err != nil {
 		return p, err
 	}
-	// openedAt is the number of the last flush when the store was opened. An older mark means that this flush wrote none.
+	// openedAt is the number of the last flush before the store was opened. If the mark is older, that flush wrote none, so it
+	// came from a version that does not update the index.
 	if flush >= s.openedAt {
 		p = indexProgress{whole: whole, from: slices.Clone(from)}
 	}

@@ -17,7 +17,8 @@ type archiveCounts struct {
 	listed  uint64 // the runs that the packs count
 }
 
-// pointer checks that a pointer has a pack, and that it fits its run or a fork needs it.
+// pointer checks that a pointer has a pack, and that it fits its run or a fork needs it. A fork is a stream that reads its first
+// records from another log.
 func (p *integrityChecker) pointer(sid StreamID, value []byte) error {
 	at, err := DecodePointer(sid, value)
 	// An empty value is a pointer that was removed.
@@ -43,7 +44,7 @@ func (p *integrityChecker) pointer(sid StreamID, value []byte) error {
 	return nil
 }
 
-// pointerBytes is about what is read for one pointer.
+// pointerBytes estimates the bytes that are read for one pointer. The check reports them to p.read, whose error ends the check.
 const pointerBytes = 128
 
 // pack checks that a pack lists the runs that it counts.
@@ -60,12 +61,14 @@ func (p *integrityChecker) pack(id event.PackID, value []byte) error {
 		return fmt.Errorf("%w: pack %s has %d runs, there must be %d", ErrDamaged, id.Name(), runs, pack.Runs)
 	}
 	c := &p.archive
+	// A pack without runs is "retired": the state still lists it.
 	if c.listed += runs; runs == 0 {
 		c.RetiredPacks++
 		return nil
 	}
 	c.Packs++
 	c.Bytes += pack.Size
+	// A restored cluster "inherits" the packs that the earlier cluster has written.
 	if id.Cluster != p.report.ClusterID {
 		c.InheritedPacks++
 	}
@@ -94,6 +97,7 @@ func (p *integrityChecker) used(r *Run) error {
 	if err := ScanUsed(p.txn, r.SID, &used); err != nil || r.Ended() && used.Len() == 0 {
 		return err
 	}
+	// Compare the stored ids with the count and the checksum in the run's head.
 	err := ProveUsed(r, &used)
 	if err != nil {
 		if at, lookErr := GetPointer(p.txn, r.SID); at != nil || lookErr != nil {

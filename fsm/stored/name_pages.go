@@ -12,8 +12,9 @@ import (
 
 const namePageBytes = 4096
 
-// namePages stores the pages of a [NameIndex], the B-tree that proves that an id is not in use, in numbered slots. The first slots are
-// in memory. The others are in a file without a name, which ends with the process. One goroutine writes, and any can read.
+// namePages stores the pages of a [NameIndex] in numbered slots. That index is a B-tree over the ids of runs and threads, with
+// which a node checks a "not found" of Badger. The first slots are in memory. The others are in a file without a name, which ends
+// with the process. One goroutine writes, and any can read.
 type namePages struct {
 	dir      string // for the file
 	inMemory uint32 // the number of such slots
@@ -25,7 +26,7 @@ type namePages struct {
 	// These belong to the goroutine that writes.
 	used     uint32 // the number of slots that were ever allocated
 	free     []uint32
-	replaced []uint32 // readers still use them: see recycle
+	replaced []uint32 // slots of outdated pages, which readers can still use: see recycle
 }
 
 // pageRef says where a page is, and what it contains. So a page that is damaged, outdated or in the wrong slot is noticed.
@@ -112,7 +113,7 @@ func (p *namePages) allocate() (slot uint32, err error) {
 	return p.used - 1, nil
 }
 
-// recycle frees the slots of the pages that the last update has replaced.
+// recycle frees the slots of the pages that the last update has replaced. It is called when the next update begins.
 func (p *namePages) recycle() { p.free, p.replaced = append(p.free, p.replaced...), nil }
 
 func (p *namePages) close() error {
@@ -126,8 +127,8 @@ func (p *namePages) close() error {
 // that key, and its body.
 type namePage []byte
 
-// pageEntry describes the keys from one key up to the first key of the next entry. The body is a [nameRange] at height 0,
-// and a [pageRef] above that.
+// pageEntry describes the keys from one key up to the first key of the next entry. In a leaf, at height 0, the body is a
+// [nameRange], which is a summary of these keys. Higher up, it is the [pageRef] of the page that describes them.
 type pageEntry struct{ from, body []byte }
 
 func (e pageEntry) size() int { return 2 + len(e.from) + len(e.body) }
@@ -160,7 +161,7 @@ func (p namePage) entryAt(at int) pageEntry {
 }
 
 // each calls f with the body and the bounds of each entry, until f returns false. The first and the last entry reach to
-// the bounds of the page. So an entry without keys can simply be left out.
+// the bounds of the page. So if all keys of an entry are deleted, the entry can be dropped: a neighbour then covers its bounds.
 func (p namePage) each(page keyBounds, f func(body []byte, b keyBounds) bool) {
 	e, from := p.entryAt(1), page.from
 	for at := 1 + e.size(); at < len(p); at += e.size() {

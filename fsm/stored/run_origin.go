@@ -57,7 +57,7 @@ func (h *Head) RetryOf() event.RunID {
 	return h.Parent
 }
 
-// Retries reports whether the run continues that one.
+// Retries reports whether this run is a retry of the run failed.
 func (h *Head) Retries(failed *Run) bool { return h.RetryOf() == failed.ID }
 
 // Author returns who has written the run's input. A retry only repeats the input of its first run.
@@ -80,7 +80,8 @@ func (h *Head) Failed() bool {
 // MayContinue reports whether an open retry can need the steps of an ended run.
 func (o *OpenRuns) MayContinue(r *Run) bool { return o.RetryAfter(r) != nil }
 
-// RetryAfter returns the oldest open retry that can need the steps of an ended run, or nil.
+// RetryAfter returns the oldest open retry that can need the steps of an ended run, or nil. It does not follow the chain of
+// retries: if r has failed, each open retry that was created later in its thread counts.
 func (o *OpenRuns) RetryAfter(r *Run) *OpenRun {
 	if !r.Failed() {
 		return nil
@@ -93,6 +94,7 @@ func (o *OpenRuns) RetryAfter(r *Run) *OpenRun {
 	return nil
 }
 
+// showOrigin copies the origin into v, which is the run as the API shows it.
 func (h *Head) showOrigin(v *event.Run) {
 	v.RetryOf, v.FirstRunID = h.RetryOf(), h.First()
 	if h.Origin != nil && h.Origin.By.Key != "" {

@@ -13,13 +13,19 @@ import (
 
 // Some facts show only in the request that creates a run, such as who has sent it. The node stores them as marks in the
 // metadata of RUN_STARTED. Each mark allows something, so a run without marks, from an older node, is on the safe side.
+//
+// Some marks depend on which function of runlog's JavaScript or Python package has sent the request. submit, chatTransport and
+// chatResponse pass on what a chat's frontend has sent. The node recognises them by the form of the request, above all by its
+// field onBusy, which says what happens if the thread has an open run. A grant of the credential can prescribe ("fix") that
+// value.
 
-// trustedEditsKey marks a run whose editedArgs an adapter may apply. editedArgs is a field of a decision on an interrupt,
+// trustedEditsKey marks a run whose editedArgs the host may apply. editedArgs is a field of a decision on an interrupt,
 // with new arguments for the approved tool call. An approval lets a browser run the call that the model has made, but an
 // edit would let it choose the arguments.
 //
-// A frontend cannot forge the mark. Hosts accept it only in a run with the strict grammar. A credential without write can
-// bring its own RUN_STARTED only with the PUT of Durable Streams, and such a run has the lenient grammar.
+// A frontend cannot forge the mark. Its credential lacks the permission write, so its only way to send a RUN_STARTED of its own
+// is the PUT of Durable Streams. A run that is created so has the lenient grammar, in which the order of events is hardly
+// checked. Hosts accept the mark only in a run with the strict grammar.
 const trustedEditsKey = "runlog.trustedEdits"
 
 // marksOf returns the metadata for the RUN_STARTED of a new run, or nil.
@@ -52,15 +58,18 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input
 		}
 		hasEdit = hasEdit || decision.Get("payload.editedArgs").Type != gjson.Null
 	}
-	isRecorded := cmd.Holder != "" // a route that records a run passes on the request of its frontend
+	// A request with a holder comes from a route of the app that executes and records the run itself. Such a route passes on the
+	// request of its frontend.
+	isRecorded := cmd.Holder != ""
 	if !hasEdit || isRecorded || mayBeOlderSubmit(r, cmd.Thread, onBusy, input) {
 		return false
 	}
 	return access.Of(r.Context()).Thread(event.MayWrite, cmd.Thread) == nil
 }
 
-// mayBeOlderSubmit reports whether a request has the form in which submit sent decisions before it set runlog.forwarded.
-// Every package with submit sends its level.
+// mayBeOlderSubmit reports whether a request can come from an older version of submit, which did not yet mark a frontend's
+// decisions with runlog.forwarded. A package's level is the version of the rules that it knows. Every package with submit sends
+// it, so 0 means another client. Packages from [event.LevelSnapshotOrder] on do not count as older.
 func mayBeOlderSubmit(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
 	level := request.ClientLevel(r)
 	return level > 0 && level < event.LevelSnapshotOrder && rejectsIfBusy(r, thread, onBusy) && gjson.GetBytes(input, "messages").Exists()

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/gateway/replica"
 )
 
+// A plain stream is a stream of the Durable Streams protocol that belongs to no run. This file implements the interface [stream]
+// for it: writes become commands in the log, and reads use this node's state.
+
 // Plain is a node's own state of plain streams. fsm.Machine implements it. It can be behind the committed log.
 // Errors are event.ErrStreamNotFound and event.ErrStreamGone. Returned byte slices never change.
 type Plain interface {
@@ -44,6 +47,8 @@ type plainStreams struct {
 // maxForkAttempts is how often a fork is computed again because its source was replaced meanwhile.
 const maxForkAttempts = 5
 
+// create returns the stream, whether this request has created it, and the index of the command in the Raft log. The methods
+// append and delete return such an index, too.
 func (s plainStream) create(ctx context.Context, r *createRequest) (event.Stream, bool, uint64, error) {
 	c := &event.CreateStream{
 		Name: s.name, ContentType: r.contentType, TTLSeconds: r.ttlSeconds, ExpiresAt: r.expiresAt, Closed: r.closed,
@@ -74,12 +79,12 @@ func (s plainStream) create(ctx context.Context, r *createRequest) (event.Stream
 func (s plainStream) fill(ctx context.Context, c *event.CreateStream, r *createRequest) (err error) {
 	contentType, prefix := r.contentType, []byte(nil)
 	if r.fork != nil {
-		var from string
-		if c.Fork, from, prefix, err = s.branch(ctx, r.fork); err != nil {
+		var sourceType string
+		if c.Fork, sourceType, prefix, err = s.branch(ctx, r.fork); err != nil {
 			return err
 		}
 		if contentType == "" {
-			contentType = from
+			contentType = sourceType
 		}
 	}
 	if c.Messages, err = splitBody(contentType, r.body); err != nil {

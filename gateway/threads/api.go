@@ -39,8 +39,8 @@ type API struct {
 	State     *replica.State
 	Log       replica.Log
 	Leases    leases.Clock
-	Folds     *flow.Folds
-	Live      *flow.Live
+	Folds     *flow.Folds // limits the memory of responses that are computed from events
+	Live      *flow.Live  // the limits of live responses, and their signal to end
 
 	Attachments *attachment.Finder
 
@@ -84,7 +84,7 @@ type Reader interface {
 	// ThreadTranscript returns the transcript of a thread's events before the cursor of a view. The caller must
 	// not change it, and calls release when it has read it.
 	ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error)
-	// Roster returns the level that all members support.
+	// Roster returns the replicated data about the cluster, such as its level: the version that all members support.
 	Roster() *event.Roster
 }
 
@@ -187,6 +187,7 @@ func (api *API) getThread(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
+	// Older nodes and clients need the cursor in an older form.
 	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		for i := range t.Runs {
@@ -196,7 +197,7 @@ func (api *API) getThread(c *gin.Context) error {
 		if t.ActiveRun != nil {
 			api.Leases.Show(t.ActiveRun)
 		}
-		t.nameInterrupts()
+		t.nameInterrupts() // gives their tool calls the ids that the transcript uses
 		// If the reader has sent ?attachmentMark, mark.Apply replaces each attached file with that placeholder and a digest.
 		for i := range t.Queued {
 			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
@@ -251,6 +252,7 @@ func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQu
 	var b []byte
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		var t threadRead
+		// If the read does not find a run, Prove lets this node catch up, and reads again.
 		err := api.State.Prove(ctx, func() (err error) {
 			t, err = api.history().read(ctx, id, sel)
 			if sel.Head != "" && errors.Is(err, event.ErrRunDeleted) && access.Of(ctx).Run(ctx, event.MayRead, sel.Head) != nil {
@@ -339,6 +341,7 @@ func (api *API) listThreads(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	// Summaries need folds, of which only a limited number run at once. FoldedValue waits for its turn, and Value does not.
 	respond := api.Folds.Value
 	if summary {
 		respond = api.Folds.FoldedValue
@@ -366,11 +369,12 @@ func (api *API) listThreads(c *gin.Context) error {
 	})
 }
 
-// threadFilter returns the prefix of the threads that the caller may see, and which of them it may see.
+// threadFilter limits a list of the threads with prefix to those that the caller may see. longest is the longest prefix that all
+// of these share. visible tests one thread, and is nil if the caller may see none.
 func threadFilter(who *access.Caller, prefix string) (longest string, visible func(*event.ThreadSummary) bool, err error) {
-	longest, covered, err := who.List(prefix)
-	if covered == nil {
+	longest, maySee, err := who.List(prefix)
+	if maySee == nil {
 		return longest, nil, err
 	}
-	return longest, func(t *event.ThreadSummary) bool { return covered(string(t.ThreadID)) }, err
+	return longest, func(t *event.ThreadSummary) bool { return maySee(string(t.ThreadID)) }, err
 }

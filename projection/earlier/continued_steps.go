@@ -12,6 +12,11 @@ import (
 
 // A run that resumes an interrupt can continue steps of earlier runs. This file builds the result of [Find] for its host: the records of
 // these steps, and the results that their tool calls still lack.
+//
+// For example, run A resumes an approval, begins the approved tool, and fails. Run B resumes the same interrupt, and gets A's
+// records of that tool. Several runs can have worked on one [step]: a [part] is what one of them has stored, and an [entry] is
+// one record of a part. An outcome is the record with a step's result, failure or interruption. An [excerpt] first collects which
+// events are wanted, and then reads them from the log together.
 
 // render reads the content of the steps' records, and returns the steps as hosts get them.
 func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
@@ -24,6 +29,8 @@ func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 				return out, err
 			}
 		}
+		// The tool has stored a TOOL_CALL_RESULT, but the transcript has no result for its call. So the host needs that event,
+		// too.
 		if e := outcomes[i]; e != nil && e.resultOffset != 0 && s.call != nil && !s.call.Answered {
 			x.want(e.part.run, e.resultOffset)
 		}
@@ -42,9 +49,13 @@ func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 
 // step returns one step as hosts get it. entries and outcome are the results of [step.merge].
 func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierStep {
+	// The step's idempotency key is computed from the run and the name with which it first began. If that run is a retry, the
+	// original run (First) counts.
 	out := event.EarlierStep{RunID: cmp.Or(s.parts[0].run.First, s.parts[0].run.ID), Name: s.parts[0].name, Records: []event.EarlierRecord{}}
 	for _, e := range entries {
 		r := event.EarlierRecord{Event: x.content(e)}
+		// A later run can have another name for the step. All records get the first name. For a step inside this one, inner
+		// returns the rest of its name, such as "/charge#1".
 		if e.part.name != out.Name {
 			r.Event = renamed(r.Event, e.kind.nameField(), out.Name+e.inner())
 		}
@@ -63,14 +74,19 @@ func (x *excerpt) addToolCall(out *event.EarlierStep, s *step, outcome *entry) {
 	if s.call.OriginalID != s.call.ID {
 		out.OriginalID = s.call.OriginalID
 	}
+	// The tool has begun under another decision than the present run has, and has no outcome. It must not run again, so it is
+	// reported as interrupted.
 	stopped := outcome == nil && !s.mayContinue()
 	if stopped {
 		out.Records = append(out.Records, event.EarlierRecord{Event: fmt.Appendf(nil, `{"step":%s,"interrupted":true}`, quote(out.Name))})
 	}
+	// With TanStack AI, middleware can still change or hide the value that a tool's step has stored. Such a value must not become
+	// the call's result. If the decision is the same, the host's adapter makes the result. Otherwise the call counts as
+	// interrupted.
 	hidden := outcome != nil && hidesOutput(outcome.name)
 	switch {
 	case out.Answered: // the call has its result already
-	case stopped, hidden && !outcome.part.sameDecision: // with the same decision, the adapter makes the result
+	case stopped, hidden && !outcome.part.sameDecision:
 		out.Result = interruptedResult(s.call.ID, s.parts[len(s.parts)-1].run)
 	case outcome != nil && !hidden:
 		out.Result = x.result(s.call.ID, *outcome)

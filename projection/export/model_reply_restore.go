@@ -12,19 +12,24 @@ import (
 // replaces those messages by the original reply from the step record, an [Answer], unless they were edited since. That is "restoring".
 //
 // A group is a message with its tool calls, and an exchange is one call with its result. The "pieces" of a reply are its objects in the
+// An activity is a message of AG-UI with the role "activity", such as a generated picture. Chat Completions and Responses are two
+// APIs of OpenAI.
 // provider's format, such as content blocks. A built-in tool is one that the provider defines, such as a web search.
 
 // originalReply is a reply that replaces its messages. The exchanges of its group are its function calls, in their order.
 //
-// Edits of only reasoning, activities or built-in tools have no effect on it. A reply of Chat Completions with built-in
-// tools, as in Groq's executed_tools, is not restored. The export has these tools as calls with results.
+// If somebody has edited only the reasoning, the activities or the built-in tools of a reply, the original is restored all the
+// same.
+//
+// A reply of Chat Completions with built-in tools, as in Groq's executed_tools, is not restored. The export has these tools as
+// ordinary calls with results.
 type originalReply struct {
-	pieces          []json.RawMessage // see [formatSpec]
+	pieces          []json.RawMessage // the reply as the model has sent it
 	calls           []json.RawMessage // the function calls in pieces
-	builtIn         []exchange        // the calls of the provider's tools
-	asFunctionCalls []exchange        // those of builtIn that pieces cannot have. They become calls of functions
+	builtIn         []exchange        // the calls of built-in tools, from the transcript
+	asFunctionCalls []exchange        // those of builtIn whose piece was dropped. They are exported as function calls
 	outputs         []json.RawMessage // for Responses: the results of the built-in tools that the program runs
-	activities      []messageGroup    // those that pieces does not cover
+	activities      []messageGroup    // the reply's activity messages whose content is not in pieces
 }
 
 // restore replaces the groups of each reply with one group that has the original.
@@ -47,6 +52,7 @@ func (f formatSpec) restore(groups []messageGroup, replies []Answer) []messageGr
 		}
 	}
 	f.restoreIDs(merged)
+	// The format can adapt the restored replies to the rest of the prompt. This can drop pieces and activities.
 	if f.complete != nil {
 		f.complete(merged)
 	}
@@ -55,6 +61,8 @@ func (f formatSpec) restore(groups []messageGroup, replies []Answer) []messageGr
 			out = append(out, g)
 			continue
 		}
+		// A restored reply becomes, in this order: a group with the built-in tools that are exported as function calls, the reply
+		// itself, and its activities.
 		out = append(append(out, messageGroup{message: g.message, exchanges: g.original.asFunctionCalls}, g), g.original.activities...)
 	}
 	return out
@@ -89,18 +97,19 @@ func (f formatSpec) replacements(groups []messageGroup, replies []Answer) []*mes
 	return all
 }
 
-// merge joins the groups of one reply into one group with the original's pieces. It returns nil if a snapshot or a size limit has changed
-// their text or removed a tool call, because the original would bring back what was removed.
+// merge joins the groups of one reply into one group with the original's pieces. It returns nil if the transcript has another
+// text or another number of function calls than the original. A MESSAGES_SNAPSHOT or a size limit has then changed the reply, and
+// the original would bring back what was removed.
 func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *messageGroup {
 	reply := &originalReply{pieces: pieces}
 	whole := &messageGroup{message: message{role: "assistant"}, original: reply}
-	var visible, sent []byte
+	var transcriptText, originalText []byte
 	for _, g := range groups {
 		if g.role == "activity" {
 			reply.activities = append(reply.activities, g)
 			continue
 		}
-		visible = appendText(visible, textBody(g.content))
+		transcriptText = appendText(transcriptText, textBody(g.content))
 		for _, e := range g.exchanges {
 			if e.providerID != "" {
 				reply.builtIn = append(reply.builtIn, e)
@@ -111,15 +120,16 @@ func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *mess
 	}
 	for _, piece := range pieces {
 		content, calls := f.visible(piece)
-		sent, reply.calls = appendText(sent, content), append(reply.calls, calls...)
+		originalText, reply.calls = appendText(originalText, content), append(reply.calls, calls...)
 	}
-	if len(pieces) == 0 || len(reply.calls) != len(whole.exchanges) || !looksSame(visible, sent) {
+	if len(pieces) == 0 || len(reply.calls) != len(whole.exchanges) || !looksSame(transcriptText, originalText) {
 		return nil
 	}
 	return whole
 }
 
-// textBody returns a content as the body of one JSON string. The content is a string or a list of parts.
+// textBody returns a content as the body of one JSON string, which is what stands between its quotes. The content is a string or
+// a list of parts.
 func textBody(content []byte) (joined []byte) {
 	for _, p := range objects(content) {
 		joined = append(append(joined, stringBody(p, "text")...), stringBody(p, "refusal")...)
@@ -138,7 +148,8 @@ func appendText(a, b []byte) []byte {
 // looksSame reports whether the bodies of two JSON strings differ only in white space and in replacement characters.
 func looksSame(a, b []byte) bool { return bytes.Equal(a, b) || withoutSpaces(a) == withoutSpaces(b) }
 
-// withoutSpaces decodes the body of a string, without its white space. A reply loses its blank pieces, so these must not count.
+// withoutSpaces decodes the body of a string, and drops its white space and replacement characters. Pieces with only white space
+// can be left out of an original reply, so white space must not count as an edit.
 func withoutSpaces(body []byte) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || r == unicode.ReplacementChar {
@@ -168,6 +179,7 @@ func (f formatSpec) restoreIDs(groups []messageGroup) {
 // names and arguments that its own provider rejects in a prompt.
 func (e exchange) repair(function []byte) json.RawMessage {
 	arguments := strings.TrimSpace(text(function, "arguments"))
+	// A call without arguments can have a blank string, for which the exchange has {}. Such a string stays as it is.
 	isBlank := arguments == "" && stringBody(function, "arguments") != nil && string(e.input) == "{}"
 	if !isBlank && arguments != string(e.input) {
 		function = withText(function, "arguments", string(e.input))
@@ -175,7 +187,8 @@ func (e exchange) repair(function []byte) json.RawMessage {
 	return withText(function, "name", e.name)
 }
 
-// repairCustom gives the call of a tool that takes free text the text of the exchange.
+// repairCustom is like repair for a "custom" tool of OpenAI, which takes free text instead of JSON arguments. The input of an
+// exchange is always an object, so a text is wrapped there as {"value": text}. That text replaces the call's input.
 func (e exchange) repairCustom(call []byte) json.RawMessage {
 	if stringBody(e.input, "value") == nil || text(e.input, "value") == text(call, "input") {
 		return call

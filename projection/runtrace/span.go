@@ -16,7 +16,7 @@ type Span struct {
 	Remote     bool // it is a call of a model
 	Start, End event.Time
 	Failed     bool
-	Message    string // of the failure, if texts are wanted
+	Message    string // of the failure, only if the trace may contain texts
 	Attributes []Attribute
 	Events     []Event
 }
@@ -52,7 +52,8 @@ func (s *Span) fail(kind string) {
 	s.set("error.type", kind)
 }
 
-// operation names the span after an operation of the conventions.
+// operation names the span as OpenTelemetry's conventions for generative AI do: the operation, and then its subject, such as a
+// tool.
 func (s *Span) operation(name, subject string) {
 	s.Name = strings.TrimSpace(name + " " + cut(subject, maxNameBytes))
 	s.set("gen_ai.operation.name", name)
@@ -70,7 +71,7 @@ var tokenAttributes = [...]struct{ field, attribute string }{
 // setUsage adds the sums of AG-UI's usage. It also adds and returns the model, if there is only one.
 func (s *Span) setUsage(usage []byte) (model string) {
 	all := elements(usage)
-	if scan.IsObject(usage) { // in a lenient run
+	if scan.IsObject(usage) { // AG-UI requires a list, but a run with the lenient grammar can have one object
 		all = [][]byte{usage}
 	}
 	for _, names := range tokenAttributes {
@@ -92,7 +93,7 @@ func (s *Span) setUsage(usage []byte) (model string) {
 	return model
 }
 
-// providerName returns the name that the conventions have for a provider. The AI SDK adds an API to it, as in openai.chat.
+// providerName returns OpenTelemetry's name for a provider. The AI SDK adds an API to its names, as in openai.chat.
 func providerName(given string) string {
 	switch name, api, _ := strings.Cut(given, "."); {
 	case name == "google" && strings.HasPrefix(api, "vertex"):

@@ -16,8 +16,10 @@ const (
 
 // Snippet returns the text around the match, on one line. "…" shows where text is left out.
 func (m Match) Snippet() string {
-	_, at := canonical(nil, m.text[m.from:], m.at)
-	from, to := m.from+at, m.from+at
+	// The search has found the match in the canonical form of m.text[m.from:], which has no case and single spaces. m.at is an
+	// index in that form. Converting the text again up to m.at gives the index in the original.
+	_, inOriginal := canonical(nil, m.text[m.from:], m.at)
+	from, to := m.from+inOriginal, m.from+inOriginal
 	for n := 0; n < snippetBefore && from > 0; n++ {
 		_, size := utf8.DecodeLastRune(m.text[:from])
 		from -= size

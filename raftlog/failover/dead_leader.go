@@ -34,8 +34,9 @@ type Watch struct {
 }
 
 const (
-	// The leader's port is tried this often after a hangup. The system closes the sockets of a process one after the
-	// other, and followers may still be writing its last entry. The pause doubles, and the last attempt is after 155 ms.
+	// attempts is the most checks of the leader after one hangup. The first check can come too early: the system closes the
+	// sockets of a process one after the other, and followers may still be writing the leader's last entry. The pause between
+	// the checks begins at firstPause and doubles, so the last one is after 155 ms.
 	attempts   = 6
 	firstPause = 5 * time.Millisecond
 	// attemptTimeout limits one attempt.

@@ -37,10 +37,10 @@ type Handshake interface {
 // reports when a Raft connection ends, which can mean that the leader has died.
 type TCP struct {
 	listener    net.Listener
-	raft, peers *stream
+	raft, peers *stream // listeners that pass accepted connections on to Raft and to the internal RPC
 	transport   transport
 	handshake   Handshake
-	from        dialer
+	from        dialer    // opens connections from this node's own address
 	tlsLayer    *tlsLayer // nil: connections are plain
 	logger      *slog.Logger
 
@@ -48,7 +48,7 @@ type TCP struct {
 	stop    chan struct{} // closed by Close
 	mu      sync.Mutex
 	closed  bool
-	conns   map[net.Conn]struct{} // accepted connections that their servers have not closed yet
+	conns   map[net.Conn]struct{} // accepted connections that Raft or the internal RPC has not closed yet
 	running sync.WaitGroup        // the accept loop, connections without a first byte, and conns
 }
 
@@ -138,6 +138,7 @@ func (t *TCP) dispatch(accepted *trackedConn) {
 	case streamRaft:
 		if err = t.handshake.Accept(c); err == nil {
 			accepted.ofRaft.Store(true)
+			// stallConn ends the connection if the other node stops sending in the middle of a message.
 			ok = t.raft.offer(&stallConn{Conn: c, limit: silenceLimit})
 		} else if !errors.Is(err, io.EOF) {
 			t.logger.Warn("raft connection refused", "remote", c.RemoteAddr().String(), "error", err)
@@ -173,7 +174,7 @@ func (t *TCP) open(accepted net.Conn) (c net.Conn, kind byte, err error) {
 	return c, first[0], err
 }
 
-// track counts an accepted connection until its server closes it. It returns nil after Close.
+// track counts an accepted connection until it is closed. It returns nil after [TCP.Close].
 func (t *TCP) track(c net.Conn) *trackedConn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -212,7 +213,7 @@ func (c *trackedConn) Close() error {
 	return err
 }
 
-// Close ends every connection, and returns when all servers have closed theirs.
+// Close ends every connection, and returns when Raft and the internal RPC have closed theirs.
 func (t *TCP) Close() error {
 	t.mu.Lock()
 	if t.closed {

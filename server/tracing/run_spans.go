@@ -26,7 +26,7 @@ const maxCallers = 256
 // runReader reads the spans of runs. Only one goroutine may use it.
 type runReader struct {
 	state   State
-	texts   bool
+	texts   bool // spans get messages, arguments, results and the texts of errors
 	sampler sampler
 	longest int // the most characters of an attribute. Negative: no limit
 	callers map[event.RunID]*caller
@@ -54,11 +54,12 @@ func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, er
 		return nil, err
 	}
 	// A run that resumes an interrupt or retries a run can execute tool calls that the earlier run has made. The names and arguments
-	// of these calls are only in the earlier run.
+	// of these calls are only in the earlier run. b.Answers returns the id of the interrupt that the run resumes, or "".
 	earlier := r.continued(ctx, &run, b.Answers())
 	for i := 0; i < len(earlier) && b.LacksCalls(); i++ {
 		_ = r.each(ctx, earlier[i].RunID, b.AddEarlier) // after an error, a tool has no name
 	}
+	// The span of a child goes below the step that has called it.
 	if step, ok := r.callingStep(ctx, &run); ok {
 		parent.Span = step
 	}

@@ -77,7 +77,8 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	if err := c.runUndisturbed(); err != nil {
 		return 0, err
 	}
-	// Log it if an agent fails even without a crash, except where the test expects that status of its last run.
+	// Log it if an agent fails even without a crash, except where the test expects that status of its last run. who is the name
+	// of a run in messages, and is empty for the first run.
 	unexpected := func(r runReport) bool {
 		return r.code == "agent_failed" && (r.who != c.first.last.who || r.status != o.Status)
 	}
@@ -118,6 +119,7 @@ func (c *crashTest) runUndisturbed() (err error) {
 	if c.second, err = newTrial(c, never).run(); err != nil {
 		return err
 	}
+	// The field "there" is how a message refers to the trial in want.
 	if d := (comparison{got: c.second, want: c.first, there: "in the first run"}).difference(); d != nil {
 		return unscripted(d)
 	}
@@ -137,8 +139,8 @@ func (c *crashTest) checkStatus(last runReport) error {
 
 // tryPoints tries several points at once. It returns the error of the earliest one that fails.
 func (c *crashTest) tryPoints() (points int, err error) {
-	counter, ids := c.counter(), []pointID{}
-	identify := counter()
+	newIdentifier, ids := c.counter(), []pointID{}
+	identify := newIdentifier()
 	for _, p := range c.first.points {
 		ids = append(ids, identify(p))
 	}
@@ -150,7 +152,7 @@ func (c *crashTest) tryPoints() (points int, err error) {
 		workers.Go(func() {
 			for !failed.Load() {
 				// Take the next point. Each trial counts its own points, and dies at the one with this id.
-				at, identify := int(next.Add(1)-1), counter()
+				at, identify := int(next.Add(1)-1), newIdentifier()
 				if at >= len(ids) {
 					return
 				}

@@ -17,8 +17,8 @@ import (
 // the last run of the thread. This file finds that run.
 //
 // A run that was created with newBranch is a root: it follows no other run, and is stored as its own parent. A job is a root
-// with all runs that follow it. A chat has a root only where an edit or a regeneration has replaced its first message. If the
-// first run of a thread is a root, it has replaced nothing. So its program uses roots for independent jobs.
+// with all runs that follow it. A chat can have roots, too: an edit or a regeneration that replaces its first message is one. But
+// the first run of a thread has nothing to replace. So if that run is a root, the thread is taken for one with independent jobs.
 
 // EndOfJob returns the newest run of the job to which the interrupted run belongs. It returns "" unless the thread has
 // several jobs. It also does so if a later run can have replaced the interrupted run.
@@ -54,6 +54,7 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 		return "", nil
 	}
 	// The job can have branches of its own. Its newest run must be on the same branch as the interrupted run.
+	// With true, the chain also includes the runs that follow another one without naming it as their parent.
 	branch, _ := chainTo(runs, end.ID, true)
 	if !slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.ID == interrupted }) {
 		return "", nil
@@ -69,6 +70,7 @@ func isRoot(r *stored.Run) bool { return r.Parent == r.ID }
 // beginsWithRoot reports whether the oldest run that follows no other run is a root. For a chat, it reads only one run.
 func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) (found bool, err error) {
 	err = read.EachRun(ctx, s, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
+		// EachRun can also pass runs that do not match the query.
 		if r.Thread != thread {
 			return true
 		}
@@ -93,7 +95,7 @@ func rootsOf(runs []*state.RunRead) map[event.RunID]event.RunID {
 	return rootOf
 }
 
-// newestOfJob returns the last run of a job that was not skipped, or nil.
+// newestOfJob returns the last run of a job that was not skipped, or nil. A skipped run has ended without leaving the queue.
 func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root event.RunID) *stored.Run {
 	for _, s := range slices.Backward(inTurnOrder(runs)) {
 		if isSkipped := s.Run.Dispatch.Unheard() && s.Run.Ended(); rootOf[s.Run.ID] == root && !isSkipped {

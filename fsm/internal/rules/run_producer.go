@@ -7,7 +7,7 @@ import (
 
 // A producer is a client that numbers its appends, so that a retry is written only once. Each append has the producer's id,
 // its epoch, and a sequence number, which begins with 0 in each epoch. This file recognises repeated and missing numbers, for
-// runs and for plain streams. The producer's epoch is unrelated to the epoch of a lease.
+// runs and for plain streams. "Log" means either of the two. The producer's epoch is unrelated to the epoch of a lease.
 
 // producerCheck is the result of checking a request's producer headers against a log. It is nil if the request has none.
 type producerCheck struct {
@@ -94,12 +94,13 @@ func (p *producerCheck) checkSequence() event.Refusal {
 	return p.checkGap()
 }
 
-// storeProducer stores a producer's accepted append.
+// storeProducer stores a producer's accepted append. done has the append's offsets and the hash of its body, for a later retry.
 func storeProducer(tx *transaction, l *stored.LogHead, p *producerCheck, done stored.Remembered) error {
 	all, err := tx.state.ProducersOf(l)
 	if err != nil {
 		return err
 	}
+	// Next also works for a new producer, for which p.known is nil.
 	next := p.known.Next(p.ref, tx.now, done)
 	if p.known == nil {
 		l.Producers++

@@ -51,7 +51,7 @@ func (s *LogRead) Pause() {
 		return
 	}
 	s.paused = true
-	s.Retire()
+	s.Retire() // gives up the view
 	if s.group != nil {
 		group := *s.group
 		*s.group = nil
@@ -94,7 +94,7 @@ func (s *LogRead) eachLocal(ctx context.Context, from, to event.Offset, f func(e
 	})
 }
 
-// explainMissing returns the error for segments that cannot be read. It is damage only if this node must have them.
+// explainMissing returns the error for records that Badger cannot deliver. It is damage only if this node must have them.
 func (s *LogRead) explainMissing(txn *badger.Txn, damage error) (err error) {
 	// A pointer says where the archive has the records, so this node need not have them.
 	if s.Pointer, err = stored.GetPointer(txn, s.SID); s.Pointer != nil {
@@ -163,7 +163,7 @@ func (s *LogRead) followPointer(damage error) error {
 	return nil
 }
 
-// Locate reports whether the run's records are only in the archive.
+// Locate reports whether the run's records are only in the archive, because this node has no copy. Then it also sets s.Pointer.
 func (s *RunRead) Locate() (archived bool, err error) {
 	if s.State != nil && s.Pointer == nil && s.Run.Ended() {
 		err = s.withView(func(v *stored.View) (err error) {

@@ -7,8 +7,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The log has its own clock, which is the time of its last entry. Apply uses only that. Readers add the time since
-// then.
+// All nodes must apply an entry in the same way, so Apply reads no clock of its machine. It uses the two clocks of the log, as
+// they stand at the last entry. Readers add the time that has passed since then.
+//
+//   - Now is the log's time. It never goes back, but it can jump forward when a new leader begins.
+//   - Uptime counts the milliseconds during which the cluster had a leader. It never jumps.
+//
+// [stored.Clocks] has both. [event.Clock] has Now, and AheadMs, which says how far Now is ahead of the time of day.
 
 // ClockLocked is [State.Clock] for a caller that holds Mu.
 func (s *State) ClockLocked() event.Clock {
@@ -26,7 +31,8 @@ func (s *State) Clock() event.Clock {
 
 // ClockOf returns the log's clock at the entry of mt. It reads no other clock, so Apply can use it.
 func ClockOf(mt *stored.Meta) event.Clock {
-	// Uptime counts only the time during which the cluster had a leader. So the difference changes only between leader terms.
+	// While one leader leads, Now and Uptime advance together. So Now minus Uptime grows only by the jumps ("leaps") of Now
+	// between leader terms.
 	return event.Clock{Now: mt.Now, AheadMs: mt.AheadMs, LeapsMs: int64(mt.Now) - mt.Uptime}
 }
 

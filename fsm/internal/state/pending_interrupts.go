@@ -60,7 +60,7 @@ func (p *PendingInterrupts) Fill(scanned Interrupts, err error) {
 	}
 }
 
-// flushed takes the changes of an overlay that the latest view includes from now on.
+// flushed updates the cache after a flush. o has the changes that the flush has written to Badger.
 func (p *PendingInterrupts) flushed(o *stored.Overlay) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -37,6 +37,7 @@ func Root(name string) string { return strings.Repeat("../", strings.Count(name,
 // Source returns a file of the repository, if it is a part of the manual.
 func Source(file string) ([]byte, error) {
 	served, content, err := Read(nameOf(file))
+	// Read adds "docs/" to most names. So for the repository's "README.md", it reads "docs/README.md", which is another file.
 	if served != file {
 		return nil, fs.ErrNotExist
 	}

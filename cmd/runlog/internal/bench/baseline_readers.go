@@ -16,8 +16,8 @@ import (
 	"github.com/runlog/runlog/internal/socket"
 )
 
-// `runlog bench floor --readers` measures the baseline for live readers: what it costs the kernel to write an event to each of
-// them, without any work of runlog.
+// `runlog bench floor --readers` measures the baseline ("floor") for live readers: what it costs the kernel to write an event to
+// each of them, without any work of runlog.
 
 // floorEvents is how many events each reader gets at most.
 const floorEvents = 40
@@ -48,11 +48,11 @@ func (c *floorCmd) deliveries(ctx context.Context, t *cli.Terminal) error {
 		}
 		total += cpu
 	}
-	p := deliveryFloor{c.Readers, total / time.Duration(events*c.Readers)}
+	result := deliveryFloor{c.Readers, total / time.Duration(events*c.Readers)}
 	if c.Output == "json" {
-		return cli.PrintJSONLine(t.Out, p)
+		return cli.PrintJSONLine(t.Out, result)
 	}
-	_, err = fmt.Fprintf(t.Out, "readers=%-5d  %6.1f µs of CPU per delivery for the write alone\n", p.Readers, float64(p.PerDelivery)/1e3)
+	_, err = fmt.Fprintf(t.Out, "readers=%-5d  %6.1f µs of CPU per delivery for the write alone\n", result.Readers, float64(result.PerDelivery)/1e3)
 	return err
 }
 
@@ -65,6 +65,7 @@ func connectReaders(ctx context.Context, n int) (sockets []uintptr, closeAll fun
 	defer l.Close()
 	var closers []func()
 	connect := func() error {
+		// Follow opens one connection here, and reads what arrives on it.
 		reader, err := load.Follow(ctx, l.Addr().String(), "/", 1)
 		if err != nil {
 			return err

@@ -79,19 +79,20 @@ func (c *sustainedCmd) measure(ctx context.Context, t *cli.Terminal, nodes []sup
 	if err != nil {
 		return p, err
 	}
-	r, err := findRoles(ctx, cl)
+	nodeRoles, err := findRoles(ctx, cl)
 	if err != nil {
 		return p, err
 	}
 	ops := make([]load.Op, c.Writers)
+	// The writers cut their deltas out of text. A delta can begin anywhere in its first MiB.
 	prefix, text := benchPrefix(), filler(1<<20+c.Size)
 	for i := range ops {
-		conn, err := load.Dial(r.leader)
+		conn, err := load.Dial(nodeRoles.leader)
 		if err != nil {
 			return p, err
 		}
 		defer conn.Close()
-		ops[i] = c.writer(conn, r.leader, fmt.Sprintf("%s-%d", prefix, i), text)
+		ops[i] = c.writer(conn, nodeRoles.leader, fmt.Sprintf("%s-%d", prefix, i), text)
 	}
 	var watch func(int, int64)
 	if c.Seconds {
@@ -114,20 +115,21 @@ func (c *sustainedCmd) measure(ctx context.Context, t *cli.Terminal, nodes []sup
 // writer appends whole runs, one after the other. Each event has a different part of the text, because nodes
 // compress runs.
 func (c *sustainedCmd) writer(conn *load.Conn, addr, prefix, text string) load.Op {
-	n, at := 0, 0
-	size := c.Size - len(benchDelta(1)) + 1
+	runNumber, at := 0, 0
+	// benchDelta(1) is an event with a delta of one byte. So deltaBytes is what c.Size leaves for the delta.
+	deltaBytes := c.Size - len(benchDelta(1)) + 1
 	return func() error {
-		run := fmt.Sprintf("%s-%d", prefix, n)
+		run := fmt.Sprintf("%s-%d", prefix, runNumber)
 		events := []string{
 			fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q,"runId":%q}`, run, run),
 			`{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}`,
 		}
 		for range c.Events - minRunEvents + 1 {
 			at = (at + 1_000_003) % (1 << 20) // a prime number, so that every part of the text is used
-			events = append(events, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`+text[at:at+max(size, 1)]+`"}`)
+			events = append(events, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"`+text[at:at+max(deltaBytes, 1)]+`"}`)
 		}
 		events = append(events, `{"type":"TEXT_MESSAGE_END","messageId":"m"}`, fmt.Sprintf(`{"type":"RUN_FINISHED","threadId":%q,"runId":%q}`, run, run))
-		n++ // also after an error, because a part of the run may be stored
+		runNumber++ // also after an error, because a part of the run may be stored
 		inRequest := len(events)
 		if c.Single {
 			inRequest = 1

@@ -34,9 +34,9 @@ type Examination struct {
 }
 
 // Node examines the machine and the data of a node, and does a handshake with the other members. If e.Servers is empty, it also
-// fills that list from the node's flags. unusable is why the node cannot use its folder of certificates, or nil. https says
+// fills that list from the node's flags. folderErr is why the node cannot use its folder of certificates, or nil. https says
 // whether the node should serve TLS.
-func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error, https bool) {
+func (e *Examination) Node(ctx context.Context, c *server.Config, folderErr error, https bool) {
 	r := &e.Report
 	OpenFiles(r, openfiles.Own().Limit)
 	DataDir(r, c.Dir, c.ID, c.LogStore)
@@ -47,7 +47,7 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 		Listen(r, "--raft", c.RaftAddr)
 	}
 
-	err := unusable
+	err := folderErr
 	if err == nil {
 		e.trust, err = c.Security.Trust(e.Access) // the node's certificate allows it to see the cluster
 	}
@@ -77,7 +77,8 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 	}
 	stored := datadir.ReadCluster(c.Dir).Members
 	for _, m := range c.Bootstrap {
-		// --bootstrap counts only at the first start. Leave out an entry that the stored members do not have any more.
+		// --bootstrap counts only at the first start. If the node has stored a list with several members since, leave out each
+		// entry that this list does not have.
 		outdated := len(stored) > 1 && !slices.Contains(stored, datadir.Member{ID: m.ID, Raft: m.Raft})
 		if m.ID != c.ID && !outdated {
 			e.Servers = append(e.Servers, scheme+m.HTTP)

@@ -15,7 +15,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file deletes the threads with the prefix. It first cancels their open runs.
+// An erasure ([Job]) deletes the data whose ids begin with a prefix, such as those of one user. This file deletes the threads
+// with that prefix. It first cancels their open runs.
 
 // checkGrants returns an error unless the credential may delete every thread with the prefix. A list leaves out the threads
 // that a key may not read. So without this check, the job would report success for the prefix of another tenant.
@@ -31,7 +32,8 @@ func (j *Job) checkGrants(ctx context.Context, report *Report) error {
 	if err == nil && !slices.ContainsFunc(who.Grants, covers) {
 		return fmt.Errorf("this key may not delete all threads that begin with %q; nothing was deleted", j.Prefix)
 	}
-	// The stream of a chat can have a name outside the prefix. Only a grant with the empty prefix lists all streams.
+	// TanStack AI stores a chat in a stream whose name does not begin with the thread's id, so it can be outside the prefix. Only
+	// a grant with the empty prefix lists all streams.
 	if !slices.ContainsFunc(who.Grants, func(g event.Grant) bool { return g.Prefix != nil && *g.Prefix == "" }) {
 		report.warn("This key may not read all streams, so chats of TanStack AI outside its prefixes were not checked, such as those of stores without a tenant.")
 	}
