@@ -61,7 +61,7 @@ func (a *Archive) Start(n Node) error {
 // [Archive.FinishBackup] when the log has stopped.
 func (a *Archive) Close() {
 	// A new leader first tries to become the owner of the folder. Only the owner can upload its last entries.
-	a.awaitClaim()
+	a.awaitOwnershipAttempt()
 	a.stop()
 	a.running.Wait()
 	a.reader.close()

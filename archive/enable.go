@@ -20,7 +20,7 @@ const applySettingWithin = 3 * time.Second
 // on.
 func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 	if change.Enabled != nil && *change.Enabled {
-		if err := a.checkOn(ctx); err != nil {
+		if err := a.checkCanEnable(ctx); err != nil {
 			return err
 		}
 	}
@@ -37,8 +37,8 @@ func (a *Archive) Set(ctx context.Context, change event.ArchiveChange) error {
 	return nil
 }
 
-// checkOn returns an error if the archive cannot be switched on.
-func (a *Archive) checkOn(ctx context.Context) error {
+// checkCanEnable returns an error if the archive cannot be switched on.
+func (a *Archive) checkCanEnable(ctx context.Context) error {
 	if err := a.Log.ReadIndex(ctx); err != nil {
 		return err
 	}

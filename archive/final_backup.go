@@ -26,10 +26,10 @@ func (a *Archive) FinishBackup() {
 	}
 }
 
-// awaitClaim delays the close of a leader that has just been elected, until it has tried to become the owner of the cluster's
+// awaitOwnershipAttempt delays the close of a leader that has just been elected, until it has tried to become the owner of the cluster's
 // folder. Only the owner can ship its last entries. The attempt is over when settingApplied has reached SetAt, the log index of
 // the archive's current setting.
-func (a *Archive) awaitClaim() {
+func (a *Archive) awaitOwnershipAttempt() {
 	l := a.leader.Load()
 	if l == nil || !a.State.Archive().Enabled {
 		return

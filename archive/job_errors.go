@@ -21,17 +21,17 @@ const (
 	jobPacks
 	jobRound
 	jobAudit
-	jobs
+	jobCount
 )
 
-var jobNames = [jobs]string{"check the owner", "pack ended runs", "clean up", "look for lost objects"}
+var jobNames = [jobCount]string{"check the owner", "pack ended runs", "clean up", "look for lost objects"}
 
 // jobErrors has the result of the last attempt of each job. The status of the archive shows the first error.
 type jobErrors struct {
 	logger *slog.Logger
 
 	mu   sync.Mutex
-	last [jobs]error
+	last [jobCount]error
 }
 
 // record stores the result of an attempt, unless ctx has ended. It logs only changes between success and failure.
@@ -61,5 +61,5 @@ func (p *jobErrors) first() error {
 func (p *jobErrors) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last = [jobs]error{}
+	p.last = [jobCount]error{}
 }

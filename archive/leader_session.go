@@ -81,7 +81,7 @@ func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
 		setAt = s.State.Archive().SetAt
 		err := s.claim(ctx, s.backup)
 		s.problems.record(ctx, jobOwner, err)
-		// Record that the leader has acted on this setting, also if the attempt has failed: see [Archive.awaitClaim].
+		// Record that the leader has acted on this setting, also if the attempt has failed: see [Archive.awaitOwnershipAttempt].
 		s.settingApplied.Store(setAt)
 		if err == nil {
 			return setAt, true

@@ -43,7 +43,7 @@ type rounds struct {
 
 	// The steps that are due: compareListing, repairDamaged, rewriteStale, writeBase and eraseOld.
 	compare, repair, rewrite, base, erase bool
-	hurry                                 bool // this round may still write a second base, if a deletion is overdue
+	secondBaseAllowed                     bool // this round may still write a second base, if a deletion is overdue
 
 	stale []event.PackID // packs that this round must still rewrite
 }
@@ -58,7 +58,7 @@ func (r *rounds) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if reached(r.next) {
 			r.wantAll()
-			r.base, r.hurry, r.next = true, true, time.Now().Add(r.RoundEvery)
+			r.base, r.secondBaseAllowed, r.next = true, true, time.Now().Add(r.RoundEvery)
 		}
 		err := r.work(ctx)
 		r.problems.record(ctx, jobRound, err)
@@ -195,10 +195,10 @@ func (r *rounds) dropUnfinished(ctx context.Context, before time.Time) {
 func (r *rounds) plan() {
 	oldest, pending := r.State.Archive().OldestErasure()
 	overdue := pending && r.age(oldest) > overdueRounds*r.RoundEvery
-	if r.hurry && overdue {
+	if r.secondBaseAllowed && overdue {
 		r.base = true
 	}
-	r.hurry = false
+	r.secondBaseAllowed = false
 	if r.scheduled {
 		return
 	}

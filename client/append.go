@@ -52,7 +52,7 @@ func (c *Client) Append(ctx context.Context, b event.Batch) (Appended, error) {
 	defer c.streams.enter()()
 	resp, err := c.do(ctx, r)
 	if err != nil {
-		if done, ok := c.resolve(ctx, b, err); ok {
+		if done, ok := c.findEarlierWrite(ctx, b, err); ok {
 			return done, nil
 		}
 		return Appended{}, fmt.Errorf("append to run %s: %w", b.Run, err)
@@ -97,10 +97,10 @@ func batchBody(events []event.Event) []byte {
 	return append(body, ']')
 }
 
-// resolve detects an append that has succeeded although err is a refusal. For example, the first attempt writes the batch
+// findEarlierWrite detects an append that has succeeded although err is a refusal. For example, the first attempt writes the batch
 // at the expected offset 5, but its response is lost. The retry is refused, because the tail is no longer 5. resolve then
 // reads the events from offset 5. It returns true if they have the bytes and the epoch of the batch.
-func (c *Client) resolve(ctx context.Context, b event.Batch, err error) (Appended, bool) {
+func (c *Client) findEarlierWrite(ctx context.Context, b event.Batch, err error) (Appended, bool) {
 	var refusal event.Refusal
 	if b.Expect == nil || !errors.Is(err, ErrOutcomeUnknown) || !errors.As(err, &refusal) {
 		return Appended{}, false

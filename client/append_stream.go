@@ -151,7 +151,7 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 	st.ping()
 	// The watchdog limits the opening of the stream, including the probe, to Config.AttemptTimeout. If it has fired, silentOr
 	// replaces an error with errSilent.
-	watchdog := time.AfterFunc(s.attempt, func() { cancel(errSilent) })
+	watchdog := time.AfterFunc(s.defaultAttemptTimeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 	resp, err := s.http.Do(req)
 	if err != nil {
@@ -173,7 +173,7 @@ func (st *appendStream) run(s *servers, singleLatency func() time.Duration, read
 	ready()
 	finished := make(chan struct{})
 	var watching sync.WaitGroup
-	watching.Go(func() { st.watch(finished, s.attempt, cancel) })
+	watching.Go(func() { st.watch(finished, s.defaultAttemptTimeout, cancel) })
 	err = st.read(responses)
 	close(finished)
 	watching.Wait()

@@ -43,14 +43,14 @@ type appendStreams struct {
 	active   atomic.Int32
 	usable   atomic.Pointer[appendStream]
 
-	mu         sync.Mutex
-	opening    bool
-	notBefore  time.Time
-	singleTime time.Duration // the latency of the last single append, or of the quickest one while opening is set
+	mu               sync.Mutex
+	opening          bool
+	notBefore        time.Time
+	singleAppendTime time.Duration // the latency of the last single append, or of the quickest one while opening is set
 }
 
 func newAppendStreams(s *servers) *appendStreams {
-	return &appendStreams{s: s, suitable: s.http.Timeout == 0, singleTime: math.MaxInt64}
+	return &appendStreams{s: s, suitable: s.http.Timeout == 0, singleAppendTime: math.MaxInt64}
 }
 
 // enter counts an append as in progress until leave is called. It opens a stream if many are in progress. While there is
@@ -68,8 +68,8 @@ func (l *appendStreams) enter() (leave func()) {
 		l.active.Add(-1)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if took := time.Since(began); took < l.singleTime || !l.opening {
-			l.singleTime = took
+		if took := time.Since(began); took < l.singleAppendTime || !l.opening {
+			l.singleAppendTime = took
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (l *appendStreams) enter() (leave func()) {
 func (l *appendStreams) singleLatency() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.singleTime
+	return l.singleAppendTime
 }
 
 // open begins to open a stream, unless another call does or the last failure is too recent.

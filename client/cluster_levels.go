@@ -31,7 +31,7 @@ func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature s
 	if event.Level(s.level.Load()) >= level {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, s.retry)
+	waiting, cancel := context.WithTimeout(ctx, s.retryFor)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
 		var got struct{ Level event.Level }

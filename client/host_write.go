@@ -124,7 +124,7 @@ func (h *Handle) Replay(ctx context.Context, source Source, progress func(Replay
 // the function that ends the write. The deadline grows with the size of the events, and of an unsettled batch, which
 // is sent first.
 func (h *Handle) beginWrite(ctx context.Context, events ...event.Event) (context.Context, func(), error) {
-	until := time.Now().Add(h.c.retry) // Config.RetryFor
+	until := time.Now().Add(h.c.retryFor) // Config.RetryFor
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
 	if err := h.lockWrites(waiting); err != nil {

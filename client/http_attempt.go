@@ -54,7 +54,7 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 	}
 	defer resp.Body.Close()
 	// From here on, each arrival of data restarts the watchdog, with the time s.attempt.
-	resp.Body = watchedBody{&watched{r: resp.Body, timer: watchdog, d: s.attempt}, resp.Body}
+	resp.Body = watchedBody{&idleTimeoutReader{r: resp.Body, timer: watchdog, d: s.defaultAttemptTimeout}, resp.Body}
 	// net/http itself retries a request with an Idempotency-Key when a connection ends.
 	resent := connections > 1 && r.header.Get("Idempotency-Key") != ""
 	return s.readResponse(ctx, r, resp, resent)
@@ -93,7 +93,7 @@ func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
 	if !r.repeatable {
 		return left
 	}
-	return min(left, r.remainingWait()+orDefault(r.timeout, s.attempt)+transferTime(len(r.body)))
+	return min(left, r.remainingWait()+orDefault(r.timeout, s.defaultAttemptTimeout)+transferTime(len(r.body)))
 }
 
 // transferTime is the extra time for a request of this size: one second per MiB.

@@ -57,7 +57,7 @@ func (c *operator) PreferCurrentNode(ctx context.Context) error {
 func (c *operator) bestCandidate(ctx context.Context) candidate {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	ctx, cancel := context.WithTimeout(ctx, c.attempt) // Config.AttemptTimeout
+	ctx, cancel := context.WithTimeout(ctx, c.defaultAttemptTimeout) // Config.AttemptTimeout
 	defer cancel()
 	start, responses := c.current.Load(), make(chan candidate, len(c.all))
 	check := func(n int) {

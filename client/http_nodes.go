@@ -20,19 +20,19 @@ import (
 // servers sends requests to the cluster's nodes. Everything in this package that sends a request uses it. It is
 // safe for concurrent use.
 type servers struct {
-	all       []*url.URL // never empty
-	http      *http.Client
-	log       *slog.Logger
-	retry     time.Duration     // Config.RetryFor
-	attempt   time.Duration     // Config.AttemptTimeout
-	idle      time.Duration     // Config.IdleTimeout
-	current   atomic.Uint32     // index of the server that responded last
-	reached   atomic.Bool       // runlog has responded at least once
-	successes streak            // for how long nodes have kept responding with success; see http_proxy_blocked_writes.go
-	longPolls inflight.Requests // the open long polls
-	retryable inflight.Requests // all attempts that may be repeated; AvoidSilentNodes aborts them
-	ownWrites ownWrites         // the token of the client's newest write, for read-your-writes
-	short     shortRequests     // limits the number of concurrent requests
+	all                   []*url.URL // never empty
+	http                  *http.Client
+	log                   *slog.Logger
+	retryFor              time.Duration     // Config.RetryFor
+	defaultAttemptTimeout time.Duration     // Config.AttemptTimeout
+	idleTimeout           time.Duration     // Config.IdleTimeout
+	current               atomic.Uint32     // index of the server that responded last
+	reached               atomic.Bool       // runlog has responded at least once
+	successes             streak            // for how long nodes have kept responding with success; see http_proxy_blocked_writes.go
+	longPolls             inflight.Requests // the open long polls
+	retryable             inflight.Requests // all attempts that may be repeated; AvoidSilentNodes aborts them
+	ownWrites             ownWrites         // the token of the client's newest write, for read-your-writes
+	short                 shortRequests     // limits the number of concurrent requests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
 	probing chan struct{}
 	// level is a level (a version of the cluster's rules) that a node has reported, or 0.
@@ -58,13 +58,13 @@ func newServers(cfg Config) (*servers, error) {
 		ownTransport:  cfg.HTTPClient == nil,
 
 		// Reads, writes and cancels each have their own slots.
-		short:   shortRequests{newSlots(), newSlots(), newSlots()},
-		probing: make(chan struct{}, 1),
-		http:    cfg.HTTPClient,
-		log:     cfg.Logger,
-		retry:   orDefault(cfg.RetryFor, 4500*time.Millisecond), // so that a call returns within 5 s
-		attempt: orDefault(cfg.AttemptTimeout, 2*time.Second),
-		idle:    orDefault(cfg.IdleTimeout, 20*time.Second),
+		short:                 shortRequests{newSlots(), newSlots(), newSlots()},
+		probing:               make(chan struct{}, 1),
+		http:                  cfg.HTTPClient,
+		log:                   cfg.Logger,
+		retryFor:              orDefault(cfg.RetryFor, 4500*time.Millisecond), // so that a call returns within 5 s
+		defaultAttemptTimeout: orDefault(cfg.AttemptTimeout, 2*time.Second),
+		idleTimeout:           orDefault(cfg.IdleTimeout, 20*time.Second),
 	}
 	var err error
 	if s.all, err = parseServers(cfg.Servers); err != nil {

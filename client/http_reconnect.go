@@ -63,7 +63,7 @@ func (f *follower) follow(ctx context.Context) error {
 		case alive:
 			// The server has served the stream, and the connection has ended later. The time limit begins again.
 			lastResponse, cause, untried = time.Now(), nil, len(f.s.all)
-		case untried <= 0 && time.Since(lastResponse) > f.s.retry:
+		case untried <= 0 && time.Since(lastResponse) > f.s.retryFor:
 			// Each server had its attempt, and none has served the stream within Config.RetryFor.
 			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
@@ -95,14 +95,14 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The server has Config.AttemptTimeout to respond.
-	watchdog := time.AfterFunc(f.s.attempt, func() { cancel(errSilent) })
+	watchdog := time.AfterFunc(f.s.defaultAttemptTimeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
 
 	req, err := f.request(ctx, at)
 	if err != nil {
 		return endLost, false, finalError{err}
 	}
-	announceTimeout(req, f.s.attempt)
+	announceTimeout(req, f.s.defaultAttemptTimeout)
 	resp, err := f.s.http.Do(req)
 	if err != nil {
 		return endLost, false, err
@@ -123,21 +123,21 @@ func (f *follower) connect(ctx context.Context, at uint32) (how end, alive bool,
 	f.s.recordResponse(nil)
 	f.s.current.Store(at)
 	// From here on, the watchdog limits the time without data, and no longer the wait for the response.
-	body := &watched{r: resp.Body, timer: watchdog, d: f.s.idle}
-	watchdog.Reset(f.s.idle)
+	body := &idleTimeoutReader{r: resp.Body, timer: watchdog, d: f.s.idleTimeout}
+	watchdog.Reset(f.s.idleTimeout)
 	how, err = f.read(ssereader.New(body))
 	return how, true, silentOr(ctx, err)
 }
 
-// watched is a reader that restarts a timer whenever data arrives.
-type watched struct {
+// idleTimeoutReader is a reader that restarts a timer whenever data arrives.
+type idleTimeoutReader struct {
 	r     io.Reader
 	timer *time.Timer
 	d     time.Duration
 }
 
 // Read implements io.Reader.
-func (w *watched) Read(p []byte) (int, error) {
+func (w *idleTimeoutReader) Read(p []byte) (int, error) {
 	n, err := w.r.Read(p)
 	if n > 0 {
 		w.timer.Reset(w.d)

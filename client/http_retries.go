@@ -20,7 +20,7 @@ import (
 // an attempt that may have been carried out, the error also wraps [ErrOutcomeUnknown]. Some callers can then
 // find out what happened.
 func (s *servers) do(ctx context.Context, r *call) (_ *response, err error) {
-	limit := r.remainingWait() + s.retry + transferTime(len(r.body))
+	limit := r.remainingWait() + s.retryFor + transferTime(len(r.body))
 	// Only a limited number of short requests run at once, so the call may have to wait for a slot (http_request_slots.go).
 	if slots := s.short.slotsFor(ctx, r); slots != nil {
 		if limit, err = slots.acquire(ctx, limit); err != nil {

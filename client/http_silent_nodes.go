@@ -16,8 +16,8 @@ import (
 
 const (
 	betweenProbes = 250 * time.Millisecond
-	// firstProbe is the time for the response to a probe. It grows with each failure, so that a slow cluster still gets the requests.
-	firstProbe = 500 * time.Millisecond
+	// firstProbeTimeout is the time for the response to a probe. It grows with each failure, so that a slow cluster still gets the requests.
+	firstProbeTimeout = 500 * time.Millisecond
 )
 
 // AvoidSilentNodes moves the client's requests away from a node that does not respond, sooner than Config.AttemptTimeout does.
@@ -36,7 +36,7 @@ func (c *leases) AvoidSilentNodes(ctx context.Context) {
 	if len(c.all) == 1 {
 		count = 3
 	}
-	for timeout := firstProbe; sleep.For(ctx, betweenProbes) == nil; {
+	for timeout := firstProbeTimeout; sleep.For(ctx, betweenProbes) == nil; {
 		at := c.current.Load() // the index of the server that gets the requests now
 		var probes sync.WaitGroup
 		var silences atomic.Int32

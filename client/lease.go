@@ -69,7 +69,7 @@ func (c *leases) acquire(ctx context.Context, path string, a Acquisition) (Lease
 	header := http.Header{"Idempotency-Key": {rand.Text()}}
 	deadline := time.Now().Add(a.Wait)
 	for {
-		wait := max(0, min(time.Until(deadline), c.attempt/2))
+		wait := max(0, min(time.Until(deadline), c.defaultAttemptTimeout/2))
 		body, err := rawjson.Marshal(struct {
 			Holder  event.HolderID  `json:"holder"`
 			LeaseMs int64           `json:"leaseMs,omitempty"`

@@ -73,7 +73,7 @@ func (l *Lock) renew(requestedAt time.Time) {
 		began := time.Now()
 		ctx, stop := context.WithDeadline(l.ctx, last.Add(l.leaseTime))
 		// The lease time 0 keeps the lock's present one. The last argument limits one attempt.
-		_, err := l.leases.renew(ctx, lockPath(l.name), l.epoch, 0, min(l.leaseTime/3, l.leases.attempt))
+		_, err := l.leases.renew(ctx, lockPath(l.name), l.epoch, 0, min(l.leaseTime/3, l.leases.defaultAttemptTimeout))
 		stop()
 		switch {
 		case err == nil:

@@ -176,7 +176,7 @@ func (r *renewer) renew(batch []*Handle) {
 	}
 	held := make([]Held, len(batch))
 	// One attempt may take Config.AttemptTimeout, but no longer than the renewal interval of any lease in the batch.
-	timeout := r.registry.leases.attempt
+	timeout := r.registry.leases.defaultAttemptTimeout
 	for i, h := range batch {
 		held[i] = Held{h.run.RunID, h.run.Epoch}
 		timeout = min(timeout, h.leaseTime()/3)
@@ -205,7 +205,7 @@ func (r *renewer) renew(batch []*Handle) {
 
 func (r *renewer) renewOne(h *Handle) {
 	began := time.Now()
-	got, err := r.registry.leases.renew(r.ctx, runPath(h.run.RunID, "/lease"), h.run.Epoch, 0, min(h.leaseTime()/3, r.registry.leases.attempt))
+	got, err := r.registry.leases.renew(r.ctx, runPath(h.run.RunID, "/lease"), h.run.Epoch, 0, min(h.leaseTime()/3, r.registry.leases.defaultAttemptTimeout))
 	if err == nil {
 		r.succeeded(h, began, got.CancelRequested)
 		return

@@ -71,7 +71,7 @@ const scanTimeout = 15 * time.Second
 
 // scan sends a GET that reads the events of many runs, and decodes the response into v. It differs from get by its timeout.
 func (s *servers) scan(ctx context.Context, path string, q url.Values, v any) error {
-	a, err := s.do(ctx, &call{method: http.MethodGet, path: path, query: q, repeatable: true, timeout: max(s.attempt, scanTimeout)})
+	a, err := s.do(ctx, &call{method: http.MethodGet, path: path, query: q, repeatable: true, timeout: max(s.defaultAttemptTimeout, scanTimeout)})
 	if err != nil {
 		return err
 	}

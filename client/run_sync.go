@@ -167,7 +167,7 @@ func (s *syncer) read(ctx context.Context, path string, q url.Values, wait time.
 			r.waitUntil, r.isLongPoll = time.Now().Add(wait), true
 		} else {
 			// A list can take longer than the usual timeout of one attempt.
-			r.timeout = max(s.servers.attempt, scanTimeout)
+			r.timeout = max(s.servers.defaultAttemptTimeout, scanTimeout)
 		}
 		a, err := s.servers.do(ctx, r)
 		if err != nil {

@@ -214,7 +214,7 @@ func (c *threads) DeleteThreadWith(ctx context.Context, id event.ThreadID, o Del
 	r := &call{method: http.MethodDelete, path: threadPath(id, ""), repeatable: true}
 	if o.Cancel || o.Children {
 		r.query = url.Values{"cancel": {strconv.FormatBool(o.Cancel)}, "children": {strconv.FormatBool(o.Children)}}
-		r.timeout = max(c.attempt, deletionTimeout)
+		r.timeout = max(c.defaultAttemptTimeout, deletionTimeout)
 		err = c.RequireLevel(ctx, event.LevelLifetimes, "the options cancel and children")
 	}
 	if err == nil {

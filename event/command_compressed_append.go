@@ -102,8 +102,10 @@ func decodeCompressedAppend(w *wireDecoder) Command {
 	return c
 }
 
-// lastCompressedAppend reports whether the append ends its run, or has no events. The table of kinds uses it for [Grows].
-func lastCompressedAppend(c Command) bool { return ends(c.(*CompressedAppend).batch.Events) }
+// compressedAppendEndsRun reports whether the append ends its run, or has no events. The table of kinds uses it for [Grows].
+func compressedAppendEndsRun(c Command) bool {
+	return emptyOrEndsRun(c.(*CompressedAppend).batch.Events)
+}
 
 // numberedCompressedAppend reports whether the append has a producer's number or an expected offset. A second copy of it then
 // adds no events, so it is [Repeatable].

@@ -45,11 +45,11 @@ func closingCost(_ int, decode func() Command) int {
 	return MaxEntryCost
 }
 
-// divergenceCost is the additional cost of a command that can end a run that was given back. A host gives a run back if its code
+// giveBackCost is the additional cost of a command that can end a run that was given back. A host gives a run back if its code
 // cannot follow the run's step records, and sends a message that says why. The run's head stores the ids of such host processes
 // (instances) and the message. The terminal event has the message again, with up to 6 bytes for each byte, because of JSON's
 // escapes. So the message counts 7 times.
-func divergenceCost(_ int, decode func() Command) int {
+func giveBackCost(_ int, decode func() Command) int {
 	const givenBackCost = maxGiveBackInstances*len(Instance{}) + 7*MaxDivergenceBytes
 	if c, ok := decode().(FailGivenBack); ok {
 		return givenBackCost + 2*int(min(c.MaxBytes, MaxEntryCost))
@@ -63,9 +63,9 @@ const MaxClosingAtOnce = 4 << 10
 // cancelCost is the additional cost of a cancel. It can end the run, and give the next run of the thread its turn.
 func cancelCost(int, func() Command) int { return MaxClosingAtOnce + costFixed }
 
-// interruptCost is the additional cost of a [CreateRun] that can change other runs: it can wake a run, or change its caller. With
+// creationCost is the additional cost of a [CreateRun] that can change other runs: it can wake a run, or change its caller. With
 // the option Interrupt, it cancels the older runs of its thread.
-func interruptCost(_ int, decode func() Command) int {
+func creationCost(_ int, decode func() Command) int {
 	switch c, _ := decode().(CreateRun); {
 	case c.Interrupt:
 		return MaxClosingAtOnce + MaxQueuedRuns*costFixed

@@ -27,15 +27,15 @@ func Grows(encoded []byte) bool {
 // The functions below report whether a command is the last one of its run or stream. An append without events or messages
 // counts, too: it adds none. The table of kinds (command_kinds.go) has these functions in its field finishes.
 
-func lastAppend(c Command) bool      { return ends(c.(*Append).Events) }
-func lastRunMessages(c Command) bool { return ends(c.(*AppendRunStream).Messages.Events) }
+func lastAppend(c Command) bool      { return emptyOrEndsRun(c.(*Append).Events) }
+func lastRunMessages(c Command) bool { return emptyOrEndsRun(c.(*AppendRunStream).Messages.Events) }
 
 func lastMessages(c Command) bool {
 	a := c.(*AppendStream)
 	return a.Close || len(a.Messages) == 0
 }
 
-// ends reports whether the events end their run, or whether there are none.
-func ends(events []Event) bool {
+// emptyOrEndsRun reports whether the events end their run, or whether there are none.
+func emptyOrEndsRun(events []Event) bool {
 	return len(events) == 0 || events[len(events)-1].Header.Type.Terminal()
 }

@@ -219,7 +219,7 @@ var kinds = [...]kindInfo{
 	KindClaimRuns:         {name: "ClaimRuns", level: LevelClaims, decode: decodeClaimRuns, cost: claimCost, repeatable: always},
 	KindClaimNewRuns:      {name: "ClaimNewRuns", level: LevelRetries, decode: decodeClaimNewRuns, cost: claimCost},
 	KindStartRun:          {name: "StartRun", level: LevelClaims, decode: decodeStartRun},
-	KindCreateWaitingRun:  {name: "CreateWaitingRun", level: LevelClaims, decode: decodeCreateWaitingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindCreateWaitingRun:  {name: "CreateWaitingRun", level: LevelClaims, decode: decodeCreateWaitingRun, grows: true, cost: creationCost, repeatable: keyedCreation},
 	KindAcquireNamedLease: {name: "AcquireNamedLease", level: LevelClaims, decode: decodeAcquireNamedLease, repeatable: keyedLease},
 	KindReleaseToWait:     {name: "ReleaseToWait", level: LevelClaims, decode: decodeReleaseToWait, cost: cancelCost, repeatable: always},
 	KindSetPlace:          {name: "SetPlace", level: LevelClaims, decode: decodeSetPlace},
@@ -227,28 +227,28 @@ var kinds = [...]kindInfo{
 	KindSubscribeReady:      {name: "SubscribeReady", level: LevelClaims, decode: decodeSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
 	KindOwnedSubscribeReady: {name: "OwnedSubscribeReady", level: LevelClaims, decode: decodeOwnedSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
 
-	KindCreateSignedRun:     {name: "CreateSignedRun", level: LevelRetries, decode: decodeCreateSignedRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindCreateSignedRun:     {name: "CreateSignedRun", level: LevelRetries, decode: decodeCreateSignedRun, grows: true, cost: creationCost, repeatable: keyedCreation},
 	KindSignedAppend:        {name: "SignedAppend", level: LevelRetries, decode: decodeSignedAppend, grows: true, finishes: lastAppend, repeatable: numberedAppend},
 	KindOpenSignedRunStream: {name: "OpenSignedRunStream", level: LevelRetries, decode: decodeOpenSignedRunStream, grows: true, repeatable: keyedOpening},
 	KindAcquireAnyLease:     {name: "AcquireAnyLease", level: LevelRetries, decode: decodeAcquireAnyLease, repeatable: keyedLease},
 	KindPatchThread:         {name: "PatchThread", level: LevelRetries, decode: decodePatchThread, grows: true, cost: metadataCost},
 
-	KindCreateEndingRun: {name: "CreateEndingRun", level: LevelEndings, decode: decodeCreateEndingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindCreateEndingRun: {name: "CreateEndingRun", level: LevelEndings, decode: decodeCreateEndingRun, grows: true, cost: creationCost, repeatable: keyedCreation},
 	KindTimeOut:         {name: "TimeOut", level: LevelEndings, decode: decodeTimeOut, cost: cancelCost},
 
 	KindCreateFixingKey: {name: "CreateFixingKey", level: LevelEndings, decode: decodeCreateKey},
 
 	KindSetAgent:     {name: "SetAgent", level: LevelJobs, decode: decodeSetAgent, cost: agentsCost, repeatable: always},
 	KindPauseAgents:  {name: "PauseAgents", level: LevelJobs, decode: decodePauseAgents, cost: agentsCost, repeatable: always},
-	KindCreateJobRun: {name: "CreateJobRun", level: LevelJobs, decode: decodeCreateJobRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindCreateJobRun: {name: "CreateJobRun", level: LevelJobs, decode: decodeCreateJobRun, grows: true, cost: creationCost, repeatable: keyedCreation},
 	KindCreateJobKey: {name: "CreateJobKey", level: LevelJobs, decode: decodeCreateKey},
 
 	KindPutSchedule:    {name: "PutSchedule", level: LevelJobs, decode: decodePutSchedule, grows: true, repeatable: always},
 	KindDeleteSchedule: {name: "DeleteSchedule", level: LevelJobs, decode: decodeDeleteSchedule, repeatable: always},
 	KindFireSchedule:   {name: "FireSchedule", level: LevelJobs, decode: decodeFireSchedule, grows: true, cost: firingCost},
 
-	KindGiveBack:      {name: "GiveBack", level: LevelJobs, decode: decodeGiveBack, cost: divergenceCost, repeatable: always},
-	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: divergenceCost},
+	KindGiveBack:      {name: "GiveBack", level: LevelJobs, decode: decodeGiveBack, cost: giveBackCost, repeatable: always},
+	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: giveBackCost},
 
 	KindConditional: {name: "Conditional", level: LevelChanges, grows: true}, // command_conditional.go adds its functions
 	KindExcluding:   {name: "Excluding", level: LevelLifetimes, grows: true},
@@ -258,7 +258,7 @@ var kinds = [...]kindInfo{
 	KindForgetPlaces:        {name: "ForgetPlaces", level: LevelChanges, decode: decodeForgetPlaces},
 	KindPutRetainedSchedule: {name: "PutRetainedSchedule", level: LevelChanges, decode: decodePutRetainedSchedule, grows: true, repeatable: always},
 
-	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: lastCompressedAppend, repeatable: numberedCompressedAppend},
+	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: compressedAppendEndsRun, repeatable: numberedCompressedAppend},
 }
 
 // info returns the row of a kind, or nil if this build does not know it.

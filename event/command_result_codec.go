@@ -28,13 +28,13 @@ const (
 // the result, so older nodes can read it as long as it uses no newer feature. The status of the caller is for
 // deferred children, which run after their caller has ended.
 const (
-	resultStream       = 1
-	resultSubscription = 2
-	resultClaimed      = 3
-	resultMetadata     = 4
-	resultOrigins      = 5 // resultClaimed, and then where each run comes from. Only clusters of LevelRetries have it
-	resultDeferred     = 6 // resultOrigins, and then the status of each run's caller. Only clusters of LevelEndings have it
-	resultJobs         = 7 // resultDeferred, and then the job of each run. Only clusters of LevelJobs have it
+	resultStream         = 1
+	resultSubscription   = 2
+	resultClaimed        = 3
+	resultMetadata       = 4
+	resultOrigins        = 5 // resultClaimed, and then where each run comes from. Only clusters of LevelRetries have it
+	resultCallerStatuses = 6 // resultOrigins, and then the status of each run's caller. Only clusters of LevelEndings have it
+	resultJobs           = 7 // resultCallerStatuses, and then the job of each run. Only clusters of LevelJobs have it
 )
 
 // AppendResult appends the encoding of r to dst.
@@ -80,7 +80,7 @@ func AppendResult(dst []byte, r Result) []byte {
 	case r.Claim != nil && r.Claim.hasJobs():
 		dst = appendJobs(appendCallerStatuses(appendOrigins(appendClaimed(append(dst, resultJobs), r.Claim), r.Claim), r.Claim), r.Claim)
 	case r.Claim != nil && r.Claim.hasCallerStatus():
-		dst = appendCallerStatuses(appendOrigins(appendClaimed(append(dst, resultDeferred), r.Claim), r.Claim), r.Claim)
+		dst = appendCallerStatuses(appendOrigins(appendClaimed(append(dst, resultCallerStatuses), r.Claim), r.Claim), r.Claim)
 	case r.Claim != nil && r.Claim.hasOrigins():
 		dst = appendOrigins(appendClaimed(append(dst, resultOrigins), r.Claim), r.Claim)
 	case r.Claim != nil:
@@ -137,7 +137,7 @@ func DecodeResult(b []byte) (Result, error) {
 			r.Metadata = w.Text()
 		case resultJobs:
 			r.Claim = w.jobs(w.callerStatuses(w.origins(w.claimed())))
-		case resultDeferred:
+		case resultCallerStatuses:
 			r.Claim = w.callerStatuses(w.origins(w.claimed()))
 		case resultOrigins:
 			r.Claim = w.origins(w.claimed())

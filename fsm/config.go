@@ -55,8 +55,8 @@ type Config struct {
 	beforeWrite func() // for tests: simulates the disk before a flush
 }
 
-// validate checks the required settings. It also sets the defaults of the others.
-func (c *Config) validate() error {
+// validateAndSetDefaults checks the required settings. It also sets the defaults of the others.
+func (c *Config) validateAndSetDefaults() error {
 	if c.Dir == "" && !c.InMemory {
 		return fmt.Errorf("fsm: Config.Dir is empty")
 	}

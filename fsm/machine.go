@@ -52,7 +52,7 @@ type Machine struct {
 
 // Open opens the state in cfg.Dir, or creates an empty one. It fails with [stored.ErrDamaged] if the stored state is damaged.
 func Open(cfg Config) (*Machine, error) {
-	if err := cfg.validate(); err != nil {
+	if err := cfg.validateAndSetDefaults(); err != nil {
 		return nil, err
 	}
 	st, err := stored.OpenStore(cfg.placement())

@@ -9,9 +9,9 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// filtered wraps the handler of a route, so that it first rejects query parameters that look like filters but that the
+// withFilterCheck wraps the handler of a route, so that it first rejects query parameters that look like filters but that the
 // route does not apply, such as a misspelled thread_id. A route that ignored a filter would return too much, or change too much.
-func filtered(r *route) request.Handler {
+func withFilterCheck(r *route) request.Handler {
 	if !strings.HasPrefix(r.path, "/v1/") {
 		return r.handler
 	}

@@ -60,7 +60,7 @@ func (h *endpoint) handle(ctx context.Context, m message) (json.RawMessage, erro
 	if !h.sessions.ours(m.session) {
 		return nil, errNoSession
 	}
-	s := h.sessions.get(m.session)
+	s := h.sessions.getOrCreate(m.session)
 	if m.Method == "session/load" || m.Method == "session/resume" {
 		return h.joinSession(ctx, s, m)
 	}
@@ -97,7 +97,7 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 	if err != nil {
 		return nil, err
 	}
-	s := h.sessions.get(h.sessions.newID())
+	s := h.sessions.getOrCreate(h.sessions.newID())
 	// The agent can send updates about the session before its thread and its record exist. The reservation keeps these updates from
 	// being written as a run. The lock on the record delays the storing of changed settings in the same way.
 	defer h.reserveSession(s)()

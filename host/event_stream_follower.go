@@ -48,7 +48,7 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 		// The message is the response to a stopped prompt. Close the turn's pending interrupts before it is sent, so that a client that
 		// has this response finds none.
 		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
-			f.h.afterStop(f.ctx, f.h.sessions.get(f.session))
+			f.h.afterStop(f.ctx, f.h.sessions.getOrCreate(f.session))
 		}
 		return message == nil || f.send(delivery{at: record.Cursor, message: message})
 	})

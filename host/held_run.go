@@ -39,7 +39,7 @@ func (h *Host) newHeldRun(entry *activeRun, handle *client.Handle, in translatio
 	run := handle.Run()
 	r := &heldRun{
 		unreserve: func() { h.activeRuns.remove(entry, nil) },
-		session:   h.sessions.get(run.ThreadID),
+		session:   h.sessions.getOrCreate(run.ThreadID),
 		handle:    handle,
 		input:     in,
 		writer:    newRunWriter(h.ctx, h.cfg.Client, run, h.log),

@@ -96,7 +96,7 @@ func (h *endpoint) post(w http.ResponseWriter, r *http.Request) {
 		h.log.Warn("a client's message was not carried out", "connection", m.connection, "method", m.Method, "error", err)
 		w.WriteHeader(http.StatusAccepted)
 	case err != nil:
-		respondRPC(w, jsonrpc.Message{ID: m.ID, Error: failureOf(err)})
+		respondRPC(w, jsonrpc.Message{ID: m.ID, Error: rpcErrorOf(err)})
 	case m.IsRequest() && m.Method != methodPrompt:
 		respondRPC(w, jsonrpc.Message{ID: m.ID, Result: result})
 	default: // a notification, a client's response, or a prompt, whose response comes through the stream
@@ -112,9 +112,9 @@ func respondRPC(w http.ResponseWriter, m jsonrpc.Message) {
 	respond(w, body)
 }
 
-// failureOf turns an error into a JSON-RPC error. An error from the agent or about the request does not
+// rpcErrorOf turns an error into a JSON-RPC error. An error from the agent or about the request does not
 // change.
-func failureOf(err error) *jsonrpc.Error {
+func rpcErrorOf(err error) *jsonrpc.Error {
 	var rpcErr *jsonrpc.Error
 	var refusal event.Refusal
 	var problem *client.Problem

@@ -11,7 +11,7 @@ func TestAProxyResponseMeansUnavailable(t *testing.T) {
 	t.Parallel()
 	page := &client.Problem{Status: 404}
 	for _, err := range []error{page, fmt.Errorf("%w: %w", client.ErrUnavailable, page)} {
-		if got := string(failureOf(err).Data); got != `{"code":"unavailable"}` {
+		if got := string(rpcErrorOf(err).Data); got != `{"code":"unavailable"}` {
 			t.Errorf("%v has the data %s", err, got)
 		}
 	}

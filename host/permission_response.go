@@ -39,7 +39,7 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 	if !h.sessions.ours(run.ThreadID) {
 		return errNoSession
 	}
-	s := h.sessions.get(run.ThreadID)
+	s := h.sessions.getOrCreate(run.ThreadID)
 	// The new run is signed with the session's secret key, which shows later hosts that a host has created it. s.origin() has that
 	// key. It is nil until the session's stored data has been loaded from the cluster.
 	if s.origin() == nil {

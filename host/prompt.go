@@ -50,7 +50,7 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 	}
 	// The signature shows that a host has created the run.
 	newRun.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	job := task{prompt: prompt, record: &sessionRecord, needsNoCleanup: h.endedCleanly(s, state.last())}
+	job := task{prompt: prompt, record: &sessionRecord, needsNoCleanup: h.endedCleanly(s, state.lastTurnRun())}
 	// joined says that the run existed already. Usually the client has then sent the same request again.
 	joined, err := h.start(newRun, job)
 	if !joined || err != nil {

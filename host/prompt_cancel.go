@@ -55,7 +55,7 @@ func (h *Host) cancel(ctx context.Context, s *session) error {
 func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json.RawMessage) error {
 	joined, _ := h.connections.sessions(connection)
 	for thread := range joined {
-		s := h.sessions.get(thread)
+		s := h.sessions.getOrCreate(thread)
 		prompt, err := unfinishedPrompt(ctx, h.cfg.Client, s)
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func unfinishedPrompt(ctx context.Context, c *client.Client, s *session) (*trans
 	if err != nil {
 		return nil, nil // the session may have been deleted
 	}
-	last := state.last()
+	last := state.lastTurnRun()
 	if last.Status != event.StatusRunning && last.Status != event.StatusWaiting {
 		return nil, nil
 	}

@@ -61,7 +61,7 @@ func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 //
 // The returned channel gets the result of the append. It is nil if no mark is sent.
 func (h *Host) markEarly(n client.NewRun, job task) <-chan error {
-	s := h.sessions.get(n.ThreadID)
+	s := h.sessions.getOrCreate(n.ThreadID)
 	// The agent is not ready if the last turn needs cleaning up, if it must first be told the conversation, if a turn is running,
 	// or if it must first load the session.
 	if !job.needsNoCleanup || job.record.NeedsHistory {

@@ -98,9 +98,9 @@ func (r *records) reportedMode(ctx context.Context, thread event.ThreadID) (mode
 	return mode, err
 }
 
-// hasOldForm reports whether a host, and not another client, seems to have created a run. Hosts prove that by signing the run's
+// hasHostRunID reports whether a host, and not another client, seems to have created a run. Hosts prove that by signing the run's
 // id with the session's key. For a run from before that key, the only sign is that its id has a form that hosts use.
-func hasOldForm(run event.Run, in translation.Input) bool {
+func hasHostRunID(run event.Run, in translation.Input) bool {
 	// If the run carries a decision on an interrupt, its id must follow from that of the interrupted run.
 	if in.Answers() {
 		interrupted, ok := interruptedRun(in.Resume[0].InterruptID)

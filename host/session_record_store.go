@@ -106,7 +106,7 @@ func (r *records) read(ctx context.Context, s *session) (record, error) {
 	m := metadataOf(run)
 	// The origin never changes, so it is read only once.
 	if s.stored.origin == nil {
-		o, err := r.originOf(ctx, s.id, m)
+		o, err := r.originOrUpgrade(ctx, s.id, m)
 		if errors.Is(err, client.ErrUpgradePending) {
 			return r.plain(ctx, s.id, m)
 		}

@@ -48,8 +48,8 @@ func (h *Host) upgradeAll() (failed error) {
 		if !h.sessions.ours(run.ThreadID) || !hasPlainRecord(run, m) {
 			continue
 		}
-		// originOf upgrades the session as a side effect.
-		_, err := h.records.originOf(h.ctx, run.ThreadID, m)
+		// originOrUpgrade upgrades the session as a side effect.
+		_, err := h.records.originOrUpgrade(h.ctx, run.ThreadID, m)
 		if errors.Is(err, client.ErrUpgradePending) {
 			return err
 		}
@@ -67,9 +67,9 @@ func hasPlainRecord(run event.Run, m metadata) bool {
 	return isFirstRun && run.Tail == plainTail && m.Sealed == nil && m.Params != nil
 }
 
-// originOf returns a session's origin, and upgrades the session if it has none. The new origin goes into another run,
+// originOrUpgrade returns a session's origin, and upgrades the session if it has none. The new origin goes into another run,
 // <thread>.key, because the session's first run has ended. Then the secrets are removed from the metadata.
-func (r *records) originOf(ctx context.Context, thread event.ThreadID, m metadata) (*origin, error) {
+func (r *records) originOrUpgrade(ctx context.Context, thread event.ThreadID, m metadata) (*origin, error) {
 	o, err := r.originIn(ctx, recordRun(thread))
 	if o != nil || err != nil {
 		return o, err

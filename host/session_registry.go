@@ -42,8 +42,8 @@ func (s *sessions) ours(thread event.ThreadID) bool {
 	return ok && rest != "" && !strings.Contains(rest, "-")
 }
 
-// get returns the session of a thread, and creates it if this process has not used it yet.
-func (s *sessions) get(id event.ThreadID) *session {
+// getOrCreate returns the session of a thread, and creates it if this process has not used it yet.
+func (s *sessions) getOrCreate(id event.ThreadID) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sess := s.byID[id]

@@ -91,7 +91,7 @@ func (s *session) fromHost(run event.Run, in translation.Input) bool {
 	// A new session gets its key in its first run, recordRun. A session of an older version has no key, or got it in a later run.
 	// Runs that began before the key existed cannot have a signature. They count if their id has the form that hosts use.
 	if o == nil || o.run != recordRun(s.id) && run.StartedAt <= o.time {
-		return hasOldForm(run, in)
+		return hasHostRunID(run, in)
 	}
 	return r != nil && hmac.Equal([]byte(r.Signature), []byte(o.Key.sign(run.RunID)))
 }

@@ -69,10 +69,10 @@ func (r *record) forgetMode() {
 	r.Choices = slices.DeleteFunc(r.Choices, func(s setting) bool { return s.mode() != "" })
 }
 
-// changedBy updates s.openResponse, which has the session's current mode and options, with the settings that the agent reports.
+// applyReported updates s.openResponse, which has the session's current mode and options, with the settings that the agent reports.
 // It returns a request for the reported mode, and one for each option with a new value. While the session is being restored, it
 // returns none.
-func (s *session) changedBy(reported translation.Settings) []setting {
+func (s *session) applyReported(reported translation.Settings) []setting {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := translation.SettingsIn(s.openResponse).Options
@@ -103,9 +103,9 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	}
 	// Update the mode that later loads show to clients. The result is not needed, because chosen is stored in any case.
 	for _, c := range chosen {
-		s.changedBy(translation.Settings{Mode: c.mode()})
+		s.applyReported(translation.Settings{Mode: c.mode()})
 	}
-	changes := append(chosen, s.changedBy(reported)...)
+	changes := append(chosen, s.applyReported(reported)...)
 	if len(changes) == 0 {
 		return nil
 	}
@@ -134,8 +134,8 @@ func (r *sessionRestorer) restoreSettings(ctx context.Context, p *process, s *se
 		rejection, _ := errors.AsType[*jsonrpc.Error](err)
 		switch {
 		case err == nil:
-			s.changedBy(translation.Settings{Mode: chosen.mode()})
-			s.changedBy(translation.SettingsIn(response))
+			s.applyReported(translation.Settings{Mode: chosen.mode()})
+			s.applyReported(translation.SettingsIn(response))
 		case rejection == nil:
 			// The error is no response of the agent. For example, its process has ended.
 			return err

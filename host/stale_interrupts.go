@@ -40,7 +40,7 @@ func (h *Host) afterStop(ctx context.Context, s *session) {
 // closeStaleInterrupts closes all pending interrupts, except the one for which the current turn waits. The caller holds s.gate.
 func closeStaleInterrupts(ctx context.Context, c *client.Client, s *session, state threadState) error {
 	awaited, _ := state.openInterrupt(s)
-	closer := interruptCloser{client: c, thread: s.id, newestRun: state.newest(), lastTurnRun: state.last().RunID}
+	closer := interruptCloser{client: c, thread: s.id, newestRun: state.newest(), lastTurnRun: state.lastTurnRun().RunID}
 	for _, interrupt := range state.pending() {
 		if interrupt.InterruptID == awaited.InterruptID {
 			continue

@@ -78,7 +78,7 @@ var errRetry = errors.New("this agent cannot continue a failed run; send it a ne
 
 // mayExecute returns nil if the agent may work on a run. Without AcceptRuns, a host must have created the run.
 func (h *Host) mayExecute(run event.Run) error {
-	threadSession := h.sessions.get(run.ThreadID)
+	threadSession := h.sessions.getOrCreate(run.ThreadID)
 	// Load the stored record of the thread's ACP session. fromHost checks the run's signature with the session's key.
 	if _, err := h.records.load(h.ctx, threadSession); err != nil || h.cfg.AcceptRuns {
 		return err

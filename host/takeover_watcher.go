@@ -114,7 +114,7 @@ func (w runWatcher) onEnded(c event.Change, s *session) {
 	// A cancelled turn can leave a pending interrupt, which afterStop closes. That writes another cancelled run, of the kind
 	// "stopped" (run_kinds.go). Its end must not start the cleanup again.
 	if c.Status == event.StatusCancelled && hostRunKind(c.ThreadID, c.RunID) != "stopped" {
-		w.spawn(func() { w.afterStop(w.ctx, w.sessions.get(c.ThreadID)) })
+		w.spawn(func() { w.afterStop(w.ctx, w.sessions.getOrCreate(c.ThreadID)) })
 	}
 	// The thread is free now, so updates that the agent has sent without a prompt can be written.
 	if s != nil {
@@ -178,7 +178,7 @@ func (w runWatcher) accept(run event.RunID, thread event.ThreadID) {
 		return
 	}
 	w.spawn(func() {
-		sessionRecord, err := w.records.load(w.ctx, w.sessions.get(thread))
+		sessionRecord, err := w.records.load(w.ctx, w.sessions.getOrCreate(thread))
 		if err != nil {
 			w.log.Warn("a run that belongs to no session is not served", "run", run, "error", err)
 			return

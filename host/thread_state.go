@@ -35,9 +35,9 @@ func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadI
 
 func (state threadState) newest() event.RunID { return state.Runs[0].RunID }
 
-// last returns the newest run that is not bookkeeping, or the zero value if it is not among the newest runs. A bookkeeping run
+// lastTurnRun returns the newest run that is not bookkeeping, or the zero value if it is not among the newest runs. A bookkeeping run
 // says nothing about how the last turn ended. An example is a run that the host writes only to close a stale interrupt.
-func (state threadState) last() event.Run {
+func (state threadState) lastTurnRun() event.Run {
 	if i := slices.IndexFunc(state.Runs, func(run event.Run) bool { return !isBookkeeping(run) }); i >= 0 {
 		return state.Runs[i]
 	}
@@ -62,7 +62,7 @@ func (state threadState) openInterrupt(s *session) (event.Interrupt, bool) {
 		live = t.openInterrupt()
 	}
 	for _, interrupt := range state.pending() {
-		if interrupt.InterruptID == live || interrupt.RunID == state.last().RunID {
+		if interrupt.InterruptID == live || interrupt.RunID == state.lastTurnRun().RunID {
 			return interrupt, true
 		}
 	}

@@ -34,8 +34,8 @@ type search struct {
 	open     cursors // of the open tenants
 
 	// If the agent has no free slot, only borrowers can get a host: runs that may use the slot of a run that waits for them.
-	borrowing bool // findBorrowers has run, so borrowers is valid, even if it is empty
-	borrowers []*offer
+	borrowersKnown bool // findBorrowers has run, so borrowers is valid, even if it is empty
+	borrowers      []*offer
 }
 
 // search begins a search for the runs of an agent that are within reach, and that pass accepts.
@@ -133,8 +133,8 @@ func (s *search) fairRank(o *offer) rank {
 
 // firstBorrower is first for an agent without a free slot.
 func (s *search) firstBorrower() *offer {
-	if !s.borrowing {
-		s.borrowing, s.borrowers = true, s.findBorrowers()
+	if !s.borrowersKnown {
+		s.borrowersKnown, s.borrowers = true, s.findBorrowers()
 	}
 	for gate := s.readyRuns.gate(); len(s.borrowers) > 0; s.borrowers = s.borrowers[1:] {
 		if o := s.borrowers[0]; s.available(o) && gate.Admits(o.run()) {

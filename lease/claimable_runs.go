@@ -27,7 +27,7 @@ func (it *leaseItem) describes(v *event.LeaseView) bool {
 	if it.offer == nil {
 		return v.Offer.Order == 0 && it.parked == nil
 	}
-	return v.Offer.Order != 0 && it.offer.dispatch == v.Offer.Dispatch && it.epoch == v.Epoch && it.state == v.State && it.cancel == v.CancelRequested
+	return v.Offer.Order != 0 && it.offer.dispatch == v.Offer.Dispatch && it.epoch == v.Epoch && it.state == v.State && it.cancelRequested == v.CancelRequested
 }
 
 // retract removes an item's offer from [readyRuns], before the item changes to v. If the run's host has died, it returns the

@@ -12,15 +12,15 @@ import (
 // run. When a deadline has passed, the Lessor proposes a verdict, such as the command to expire the lease.
 type leaseItem struct {
 	name
-	epoch    event.Epoch
-	tail     event.Offset
-	leaseMs  int64 // as in the log
-	state    event.LeaseState
-	windowMs *int64       // nil: the run waits for a host for ever
-	cancel   bool         // somebody has requested the cancel of the run
-	withinMs int64        // how long the holder then has to end the run
-	offer    *offer       // the run as it is offered to the claims of hosts. nil: no claim can get it
-	parked   *windowPause // if set, the window does not count until this pause ends, for example while a limit is full
+	epoch           event.Epoch
+	tail            event.Offset
+	leaseMs         int64 // as in the log
+	state           event.LeaseState
+	windowMs        *int64       // nil: the run waits for a host for ever
+	cancelRequested bool         // somebody has requested the cancel of the run
+	cancelWithinMs  int64        // how long the holder then has to end the run
+	offer           *offer       // the run as it is offered to the claims of hosts. nil: no claim can get it
+	parked          *windowPause // if set, the window does not count until this pause ends, for example while a limit is full
 
 	// These fields serve the search for runs that crash their hosts (crash_loop.go). A suspect keeps other suspects off its host
 	// for a time, its probe. It has passed the probe if the host is still alive then.
@@ -51,15 +51,15 @@ func newItem(v *event.LeaseView, now, minTime time.Duration) *leaseItem {
 	if it.windowMs != nil {
 		it.windowEnd = now + max(ms(*it.windowMs), minTime)
 	}
-	if it.cancel {
-		it.cancelEnd = now + max(ms(it.withinMs), minTime)
+	if it.cancelRequested {
+		it.cancelEnd = now + max(ms(it.cancelWithinMs), minTime)
 	}
 	return it
 }
 
 func (it *leaseItem) set(v *event.LeaseView) {
 	it.epoch, it.tail, it.leaseMs, it.state, it.windowMs = v.Epoch, v.Tail, v.LeaseMs, v.State, v.TakeoverMs
-	it.cancel, it.withinMs = v.CancelRequested, v.CancelWithinMs
+	it.cancelRequested, it.cancelWithinMs = v.CancelRequested, v.CancelWithinMs
 }
 
 // change applies a new view of the item.
@@ -83,8 +83,8 @@ func (it *leaseItem) change(v *event.LeaseView, now time.Duration) {
 	case !held && it.restartsWindow(&was, fresh):
 		it.windowEnd = now + ms(*it.windowMs)
 	}
-	if it.cancel && (!was.cancel || it.withinMs != was.withinMs) {
-		it.cancelEnd = now + ms(it.withinMs)
+	if it.cancelRequested && (!was.cancelRequested || it.cancelWithinMs != was.cancelWithinMs) {
+		it.cancelEnd = now + ms(it.cancelWithinMs)
 	}
 }
 
@@ -137,9 +137,9 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 		return event.KindStartRun, ms(int64(it.offer.dispatch.Await.Until)), it.offer.dispatch.Await.Until != 0
 	case it.lock:
 		return event.KindLapseLock, it.leaseEnd, held
-	case it.cancel && held:
+	case it.cancelRequested && held:
 		return event.KindEnforceCancel, min(it.leaseEnd, it.cancelEnd), true
-	case it.cancel: // no holder can end the run
+	case it.cancelRequested: // no holder can end the run
 		return event.KindEnforceCancel, 0, true
 	// With a window of 0, nobody gets time to take over, so the run ends together with its lease.
 	case held && it.windowMs != nil && *it.windowMs == 0:

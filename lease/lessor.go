@@ -195,7 +195,7 @@ func (l *Lessor) renew(n name, epoch event.Epoch, leaseMs int64) (Renewal, error
 	l.readyRuns.recordAlive(it, l.start())
 	l.schedule(it)
 	return Renewal{
-		Left: left, CancelRequested: it.cancel,
+		Left: left, CancelRequested: it.cancelRequested,
 		Write: it.state != event.LeaseStateHeld || leaseMs > it.leaseMs,
 	}, nil
 }

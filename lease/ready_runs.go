@@ -46,7 +46,7 @@ func (o *offer) run() places.Run { return places.RunOf(o.thread(), o.dispatch, o
 
 // claimable reports whether the run is ready, provided that its limit and its agent have a free slot.
 func (o *offer) claimable() bool {
-	return o.item.state != event.LeaseStateHeld && !o.item.cancel && !o.dispatch.Deferred() && !o.givenUp
+	return o.item.state != event.LeaseStateHeld && !o.item.cancelRequested && !o.dispatch.Deferred() && !o.givenUp
 }
 
 // readyRuns knows which runs are ready, and which hosts have runs. It is only in the leader's memory. It is computed from what

@@ -47,7 +47,7 @@ func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 	switch {
 	// The run continues a stream that has ended for the client. Open it again, with a call's arguments so far.
 	case !s.start && clientStream == nil:
-		out = j.synthesize(s.stream.reopen(quoted(bytes.Join(streams.args[s.stream.owner], nil))))
+		out = j.synthesize(s.stream.reopen(withQuotes(bytes.Join(streams.args[s.stream.owner], nil))))
 	// The run starts a call again that is still open for the client. End it, or the client would append to the old arguments.
 	case s.start && clientStream != nil && clientStream.kind == streamTool:
 		out = j.endStream(clientStream)

@@ -89,7 +89,7 @@ func (t *transcriptFold) argumentsSoFar(key string) string {
 	if restarted, streaming := t.streaming[key]; !ok || !streaming || restarted || len(ref.call.args) == 0 {
 		return ""
 	}
-	return quoted(ref.call.args)
+	return withQuotes(ref.call.args)
 }
 
 // wasRemoved reports whether the message or call of an open span is no longer in the transcript.

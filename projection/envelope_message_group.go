@@ -187,7 +187,7 @@ func resultOf(c *call, results []*message) *message {
 // validArguments returns the body of a JSON string that contains JSON. Hosts parse the arguments of every call in a
 // history, and fail if they are incomplete.
 func validArguments(args []byte) []byte {
-	text := decoded(quoted(args))
+	text := decoded(withQuotes(args))
 	switch {
 	case strings.TrimSpace(text) == "":
 		return []byte(`{}`)
@@ -204,7 +204,7 @@ func (m *message) setText(s string) { m.kind, m.text = contentText, bodyOf(s) }
 // plainText returns the content as readable text.
 func (m *message) plainText() string {
 	if m.kind == contentText {
-		return decoded(quoted(m.text))
+		return decoded(withQuotes(m.text))
 	}
 	var parts []string
 	it := scan.Elements(m.text)
@@ -248,7 +248,7 @@ func (g messageGroup) cut(limit int) messageGroup {
 				copied.encrypted = ""
 			}
 			if utf8.RuneCount(c.args) > limit {
-				copied.args = bodyOf(`{"cut":` + quote(clip(decoded(quoted(c.args)), limit)) + `}`)
+				copied.args = bodyOf(`{"cut":` + quote(clip(decoded(withQuotes(c.args)), limit)) + `}`)
 			}
 			short.calls = append(short.calls, &copied)
 		}
@@ -285,7 +285,7 @@ func (g messageGroup) text() string {
 			b.WriteString(m.plainText() + "\n")
 		}
 		for _, c := range m.calls {
-			fmt.Fprintf(&b, "[call %s of %s] %s\n", decoded(c.id), decoded(c.name), decoded(quoted(c.args)))
+			fmt.Fprintf(&b, "[call %s of %s] %s\n", decoded(c.id), decoded(c.name), decoded(withQuotes(c.args)))
 		}
 	}
 	// The marker lines around a text envelope contain "runlog-envelope". No message may be mistaken for one of them.

@@ -63,7 +63,7 @@ func (n *jsonNode) parse() {
 			if !ok {
 				break
 			}
-			o.set(string(scan.Text(name)), quoted(name), &jsonNode{raw: value})
+			o.set(string(scan.Text(name)), withQuotes(name), &jsonNode{raw: value})
 		}
 		n.raw, n.obj = nil, o
 	case scan.IsArray(n.raw):

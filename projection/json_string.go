@@ -74,8 +74,8 @@ func quote(s string) string {
 	return string(append(b, '"'))
 }
 
-// quoted returns the JSON string with this body.
-func quoted(body []byte) string { return `"` + string(body) + `"` }
+// withQuotes returns the JSON string with this body.
+func withQuotes(body []byte) string { return `"` + string(body) + `"` }
 
 // bodyOf returns a text as the body of a JSON string.
 func bodyOf(s string) []byte {

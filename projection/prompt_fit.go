@@ -106,7 +106,7 @@ func (g messageGroup) withFiles() messageGroup {
 		parts, text := whole.contentParts(), cut.text
 		for i, part := range parts {
 			if !isAttachment(part) {
-				parts[i], text = textPart(quoted(text)), nil
+				parts[i], text = textPart(withQuotes(text)), nil
 			}
 		}
 		whole = whole.withParts(parts)

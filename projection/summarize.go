@@ -33,7 +33,7 @@ type ShortConversation struct {
 	LastAnswer string
 
 	fullTranscript *transcriptFold
-	weighed        bool        // the newer rules apply: those of [SummarizedBranch], not of [Summarized]
+	newerRules     bool        // the newer rules apply: those of [SummarizedBranch], not of [Summarized]
 	runs           []ThreadRun // the runs of the branch; only with the newer rules
 	queued         uint64      // see [ThreadFold.Queued]
 }
@@ -50,7 +50,7 @@ func Summarized(transcript Fold) ShortConversation {
 // before the summary unless Anthropic can have signed it, and measure a binary file by an estimate ([Packing.Weighed]).
 // The first fold of the branch must be the transcript.
 func SummarizedBranch(branch ThreadFold) ShortConversation {
-	return withSummary(ShortConversation{Transcript: branch.Folds[0], weighed: true, runs: branch.Runs, queued: branch.Queued})
+	return withSummary(ShortConversation{Transcript: branch.Folds[0], newerRules: true, runs: branch.Runs, queued: branch.Queued})
 }
 
 // withSummary replaces the covered messages by the newest summary. short must still have all messages.
@@ -72,7 +72,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	// rest collects all messages that will follow the summary. It begins with the uncovered calls.
 	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandonedCalls(all[:summaryAt]))
-	if short.weighed {
+	if short.newerRules {
 		rest, short.LastAnswer = withWholeReplies(all[:cut], rest), lastReplyID(all[:summaryAt])
 	}
 	rest = slices.DeleteFunc(append(rest, all[cut:summaryAt]...), short.leavesOut)
@@ -81,7 +81,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	rest = append(rest, all[summaryAt+1:]...)
 	view, summary := newTranscript(), t.summary.asMessages(rest)
-	if short.weighed {
+	if short.newerRules {
 		summary[0].meta.merge([]byte(`{"` + keepsReasoningMark + `":true}`))
 	}
 	for _, m := range slices.Concat(instructions, summary, rest) {
@@ -110,7 +110,7 @@ func (s ShortConversation) leavesOut(m *message) bool {
 		return m.isSummaryActivity()
 	}
 	// The older rules drop all such reasoning, and the newer rules only signed thinking.
-	return !s.weighed || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
+	return !s.newerRules || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
 }
 
 func (m *message) isSummaryActivity() bool {

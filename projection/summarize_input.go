@@ -87,7 +87,7 @@ func summaryInputOf(msgs []*message) (in summaryInput) {
 			decodedMessage.whole.setText(text)
 		}
 		for _, c := range m.calls {
-			decodedMessage.arguments = append(decodedMessage.arguments, decoded(quoted(c.args)))
+			decodedMessage.arguments = append(decodedMessage.arguments, decoded(withQuotes(c.args)))
 		}
 		in = append(in, decodedMessage)
 	}

@@ -29,7 +29,7 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	}
 	// There are two sets of rules. weighed selects the newer one.
 	cover := coverAsEnvelope
-	if s.weighed {
+	if s.newerRules {
 		cover = s.cover
 	}
 	covered, input := cover(parts, limits)

@@ -170,7 +170,7 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
 	// Ignore the result of an unknown call. Also ignore the result "interrupted", which the cluster gives each open call when it
 	// ends a run, if a snapshot already has the call's real result.
-	if c == nil || t.ids.closesCompleted(f) {
+	if c == nil || t.ids.interruptsCompletedCall(f) {
 		return
 	}
 	corrects := message != "" && message == c.resultMessageID

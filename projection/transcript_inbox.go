@@ -68,7 +68,7 @@ func takenAsText(messages []*message) (events [][]byte) {
 		start := appendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
 		start = appendField(appendField(start, "role", `"user"`), "name", m.name)
 		start = appendField(start, "metadata", string(scan.Member(m.appendJSON(nil), "metadata")))
-		content := appendField(appendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", quoted(m.text))
+		content := appendField(appendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", withQuotes(m.text))
 		end := appendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
 	}

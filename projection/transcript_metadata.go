@@ -43,7 +43,7 @@ func (m *metadata) merge(raw []byte) int {
 			}
 			continue
 		}
-		m.add(metadataField{name: quoted(name), key: string(key), value: string(value)})
+		m.add(metadataField{name: withQuotes(name), key: string(key), value: string(value)})
 		added += len(name) + len(value) + 4 // two quotes, a colon and a comma
 	}
 }

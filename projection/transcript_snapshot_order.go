@@ -51,8 +51,8 @@ type snapshotMerge struct {
 	listed []*message          // the messages of the snapshot
 	stays  func(*message) bool // whether an existing message stays although it is not listed
 
-	positions map[*message]int // of the existing messages that the snapshot has
-	turns     []int            // see [snapshotMerge.findTurns]
+	positions        map[*message]int // of the existing messages that the snapshot has
+	afterUserMessage []int            // see [snapshotMerge.findUserMessages]
 }
 
 // match finds the existing messages in the snapshot: by their ids, or else by their content. Some servers create new ids for
@@ -82,22 +82,22 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 			s.positions[m], isOld[at], byContent[key] = at, true, equal[:len(equal)-1]
 		}
 	}
-	s.findTurns(isOld)
+	s.findUserMessages(isOld)
 }
 
-// findTurns fills s.turns, which is for a reply that must come after the user message that the snapshot brings. isOld says
+// findUserMessages fills s.turns, which is for a reply that must come after the user message that the snapshot brings. isOld says
 // which messages of the snapshot the conversation has already.
 //
 // If a sequence of new messages begins at position i and has a user message, turns[i] is the position after its last user
 // message. Otherwise turns[i] is i. For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4].
-func (s *snapshotMerge) findTurns(isOld []bool) {
-	s.turns = make([]int, len(s.listed)+1)
-	s.turns[len(s.listed)] = len(s.listed)
+func (s *snapshotMerge) findUserMessages(isOld []bool) {
+	s.afterUserMessage = make([]int, len(s.listed)+1)
+	s.afterUserMessage[len(s.listed)] = len(s.listed)
 	for at, m := range slices.Backward(s.listed) {
-		s.turns[at] = at
-		userFollows := s.turns[at+1] > at+1
+		s.afterUserMessage[at] = at
+		userFollows := s.afterUserMessage[at+1] > at+1
 		if !isOld[at] && (m.role == roleUser || userFollows) {
-			s.turns[at] = s.turns[at+1]
+			s.afterUserMessage[at] = s.afterUserMessage[at+1]
 		}
 	}
 }
@@ -148,7 +148,7 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 	}
 	// If m began the current run, the snapshot can bring the user message to which it replies. m must come after that message.
 	if beginsRun := previous == nil || s.runOf(previous) < s.runOf(m); beginsRun && s.runOf(m) == s.ids.run {
-		return s.turns[at]
+		return s.afterUserMessage[at]
 	}
 	return at
 }

@@ -40,7 +40,7 @@ func (n *uniqueIDs) isWithdrawn(space idSpace, uniqueID string) bool {
 // mark "interrupted" for a call whose real result is in a snapshot. The cluster writes such results when it ends the run. Either
 // would make the history unusable for models.
 func (n *uniqueIDs) ignoresResult(f *eventFields) bool {
-	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.closesCompleted(f)
+	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.interruptsCompletedCall(f)
 }
 
 // restoreCall records that the call with this unique id is in the conversation. It reports whether it was withdrawn.
@@ -120,9 +120,9 @@ func deleteLast[T comparable](list []T, v T) []T {
 	return list
 }
 
-// closesCompleted reports whether an event marks a tool call as interrupted, although a snapshot already has the call's real result.
+// interruptsCompletedCall reports whether an event marks a tool call as interrupted, although a snapshot already has the call's real result.
 // The cluster writes such an event when it ends a run, because its rules read no snapshots. The ids in f must be unique already.
-func (n *uniqueIDs) closesCompleted(f *eventFields) bool {
+func (n *uniqueIDs) interruptsCompletedCall(f *eventFields) bool {
 	if f.typ != event.TypeToolCallResult || len(n.turn.completed) == 0 {
 		return false
 	}

@@ -63,8 +63,8 @@ func (s *scrubber) scrub(ctx context.Context) error {
 // healEvery is how often a running node checks the files that it stores twice (durable.Twins).
 const healEvery = time.Minute
 
-// healTwins repairs damaged copies of term, vote and identity on disk. This process still has them in memory.
-func (n *Node) healTwins() {
+// repairVoteAndIdentity repairs damaged copies of term, vote and identity on disk. This process still has them in memory.
+func (n *Node) repairVoteAndIdentity() {
 	vote, err := n.stores.Votes.Heal()
 	identity, idErr := n.identity.Heal(n.cfg.Dir)
 	if err = errors.Join(err, idErr); vote || identity || err != nil {

@@ -18,15 +18,15 @@ type leaderTerm struct {
 	base  event.Time // the log's time at since
 	since time.Time
 
-	asleep func() time.Duration // how long this machine has been suspended, counted from any fixed moment
-	slept  time.Duration        // the value of asleep when the leader term began
+	asleep        func() time.Duration // how long this machine has been suspended, counted from any fixed moment
+	asleepAtStart time.Duration        // the value of asleep when the leader term began
 
 	skippedMs atomic.Int64 // how far the test clock has moved the time forward; see [Skipper]
 }
 
 // beginLeaderTerm begins a leader term. Its log time starts at base.
 func beginLeaderTerm(term uint64, base event.Time, asleep func() time.Duration) *leaderTerm {
-	return &leaderTerm{term: term, base: base, since: time.Now(), asleep: asleep, slept: asleep()}
+	return &leaderTerm{term: term, base: base, since: time.Now(), asleep: asleep, asleepAtStart: asleep()}
 }
 
 // now returns the log time. Within a term, it follows this node's monotonic clock, so a change of the wall clock
@@ -36,7 +36,7 @@ func beginLeaderTerm(term uint64, base event.Time, asleep func() time.Duration) 
 // node takes over, and the log time would fall behind. So the suspended time is added. It is cut to whole seconds, because
 // the two clocks that measure it cannot be read at the same moment.
 func (t *leaderTerm) now() event.Time {
-	passed := time.Since(t.since) + (t.asleep() - t.slept).Truncate(time.Second)
+	passed := time.Since(t.since) + (t.asleep() - t.asleepAtStart).Truncate(time.Second)
 	return t.base + event.Time(passed.Milliseconds()+t.skippedMs.Load())
 }
 

@@ -85,7 +85,7 @@ func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) e
 	select {
 	case t.pauses <- resume:
 	case <-preparing.Done():
-		return t.failed("the last write has not finished")
+		return t.errIfStillLeader("the last write has not finished")
 	}
 	// Poll all voters at once. A poll also ends if this node has lost its leadership in another way.
 	complete := make(chan raft.Server, len(voters))
@@ -105,14 +105,14 @@ func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) e
 		}
 		poll(electing, func() bool { return !t.leads() })
 		// This is also the path of success: failed returns nil if this node leads no longer.
-		return t.failed(fmt.Sprintf("node %s was not elected in time", next.ID))
+		return t.errIfStillLeader(fmt.Sprintf("node %s was not elected in time", next.ID))
 	case <-preparing.Done():
-		return t.failed("no other voter has caught up in time")
+		return t.errIfStillLeader("no other voter has caught up in time")
 	}
 }
 
-// failed returns why as an error if this node is still the leader, and otherwise nil.
-func (t *leaderTransfer) failed(why string) error {
+// errIfStillLeader returns why as an error if this node is still the leader, and otherwise nil.
+func (t *leaderTransfer) errIfStillLeader(why string) error {
 	if !t.leads() {
 		return nil
 	}

@@ -61,8 +61,8 @@ const (
 // lessorTick returns how often leases are checked if none is shorter than minLease.
 func lessorTick(minLease time.Duration) time.Duration { return min(max(minLease/20, minTick), maxTick) }
 
-// maxStep is the longest time between two probes that counts against leases. A longer gap is a stall.
-func (l *lessor) maxStep() time.Duration { return 10 * l.tick }
+// maxProbeGap is the longest time between two probes that counts against leases. A longer gap is a stall.
+func (l *lessor) maxProbeGap() time.Duration { return 10 * l.tick }
 
 // run serves one leader term after the other until ctx ends.
 func (l *lessor) run(ctx context.Context) {
@@ -165,14 +165,14 @@ func (l *lessor) wakeIfNeeded() {
 }
 
 // updateCore tells the core how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
-// beyond maxStep does not count, and neither does time in which the core is idle.
+// beyond maxProbeGap does not count, and neither does time in which the core is idle.
 //
 // Passed only lets new leases start at the right moment. Leases get older with Advance, after a probe: see [lessor.step].
 func (l *lessor) updateCore() {
 	if l.core.Idle() {
 		l.last = time.Now()
 	}
-	l.core.Passed(min(time.Since(l.last), l.maxStep()))
+	l.core.Passed(min(time.Since(l.last), l.maxProbeGap()))
 	l.core.Changed(l.changes.drain())
 	// l.changes needs the agents' settings to see whether the end of a run frees a slot, and so must wake the lessor.
 	l.changes.agents.Store(l.core.Agents())
@@ -185,8 +185,8 @@ func (l *lessor) step(lt *leaderTerm) {
 	now := time.Now()
 	elapsed := now.Sub(l.last)
 	// The probe has succeeded in time, and in the same leader term.
-	contact := err == nil && elapsed <= l.maxStep() && l.leadership.leaderTerm.Load() == lt
-	counts := l.stalls.observe(now, contact, l.maxStep(), l.state.Applied(), l.raft.LastIndex())
+	contact := err == nil && elapsed <= l.maxProbeGap() && l.leadership.leaderTerm.Load() == lt
+	counts := l.stalls.observe(now, contact, l.maxProbeGap(), l.state.Applied(), l.raft.LastIndex())
 	// Everything that was applied until here was applied before now. The core learns of it before the time advances,
 	// so that no lease begins too early.
 	l.updateCore()
@@ -216,7 +216,7 @@ func (l *lessor) probe() error {
 	if err := l.splitBrain.err(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), l.maxStep())
+	ctx, cancel := context.WithTimeout(context.Background(), l.maxProbeGap())
 	defer cancel()
 	_, err := l.quorumCheck.thorough.await(ctx)
 	return err

@@ -36,7 +36,7 @@ type autopilot struct {
 	propose      func(context.Context, event.Command) (event.Result, error)
 	level        event.Level   // the newest one that this node supports
 	leaderWait   time.Duration // how long a round can take
-	peers        *memberListFile
+	memberList   *memberListFile
 	logger       *slog.Logger
 }
 
@@ -48,7 +48,7 @@ func (a *autopilot) run(ctx context.Context) {
 	caughtUp := map[string]int{}
 	for {
 		changed := a.leadership.changed.C()
-		a.peers.update()
+		a.memberList.update()
 		if a.leadership.leaderTerm.Load() == nil {
 			clear(caughtUp)
 		} else if err := a.reconcile(ctx, caughtUp); err != nil {

@@ -121,13 +121,13 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	autopilot := &autopilot{
 		closeSignals: n.closeSignals, members: n.membership, raft: n.raft, state: n.state, leadership: n.leadership, statusPoller: n.statusPoller, clockSync: clockSync,
 		propose: n.committer.propose, level: cfg.Level, leaderWait: cfg.HoldFor, logger: n.logger,
-		peers: &memberListFile{dir: cfg.Dir, raft: n.raft, peerIdentity: n.peerIdentity, logger: n.logger},
+		memberList: &memberListFile{dir: cfg.Dir, raft: n.raft, peerIdentity: n.peerIdentity, logger: n.logger},
 	}
-	// The last loop calls healTwins, which repairs damaged copies of the node's term, vote and identity on disk.
+	// The last loop calls repairVoteAndIdentity, which repairs damaged copies of the node's term, vote and identity on disk.
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
 		n.hashCheck.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run, n.bootstrapGuard.run, n.splitBrain.run, files.run,
-		n.memberProbe.run, func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
+		n.memberProbe.run, func(ctx context.Context) { every(ctx, healEvery, n.repairVoteAndIdentity) },
 	}
 }
 

@@ -44,7 +44,7 @@ func (c *committer) forward(g *group) {
 	g.outcomes = make([]outcome, len(g.commands))
 	defer close(g.done)
 	// Only some of the group's commands are forwarded. positions[k] is the index of commands[k] in the group.
-	commands, positions := g.localCommands(c.level())
+	commands, positions := g.commandsToForward(c.level())
 	if len(commands) == 0 {
 		return
 	}
@@ -66,13 +66,13 @@ func (c *committer) forward(g *group) {
 	}
 }
 
-// localCommands returns the commands that were proposed on this node, and their positions. The other commands are not
+// commandsToForward returns the commands that were proposed on this node, and their positions. The other commands are not
 // forwarded, and get their outcome here:
 //
 //   - a command from another node, which retries it itself, and a withdrawn one, which is nil;
 //   - a command above the cluster's level, the version of the rules that all members support. An older leader would accept a
 //     kind that it does not know, and every node of that version would stop at the entry.
-func (g *group) localCommands(level event.Level) (commands [][]byte, positions []int) {
+func (g *group) commandsToForward(level event.Level) (commands [][]byte, positions []int) {
 	for i, c := range g.commands {
 		switch {
 		case g.fromPeer[i] || c == nil:

@@ -19,7 +19,7 @@ func TestForwardKeepsTheLevel(t *testing.T) {
 		want  []int // positions of the commands that are sent
 	}{{event.LevelMembers, []int{0}}, {event.LevelCurrent, []int{0, 1}}} {
 		g := &group{commands: [][]byte{known, newer, undelivered}, fromPeer: make([]bool, 3), outcomes: make([]outcome, 3)}
-		_, at := g.localCommands(c.level)
+		_, at := g.commandsToForward(c.level)
 		if len(at) != len(c.want) || at[len(at)-1] != c.want[len(c.want)-1] {
 			t.Errorf("level %d: sent %v, want %v", c.level, at, c.want)
 		}

@@ -124,7 +124,7 @@ func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 	if count == 0 {
 		// No command is left, so no entry is written.
 		g.outcomes = make([]outcome, len(g.commands))
-		g.unwritten(rejected)
+		g.failUnwritten(rejected)
 		close(g.done)
 		done()
 		return
@@ -210,8 +210,8 @@ func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 	return count, rejected
 }
 
-// unwritten sets the outcomes of the commands that are not in the entry.
-func (g *group) unwritten(rejected map[int]error) {
+// failUnwritten sets the outcomes of the commands that are not in the entry.
+func (g *group) failUnwritten(rejected map[int]error) {
 	for i, c := range g.commands {
 		switch err := rejected[i]; {
 		case err != nil:
@@ -239,7 +239,7 @@ func (g *group) deliver(results []event.Result, err error, rejected map[int]erro
 		return
 	}
 	g.outcomes = make([]outcome, len(g.commands))
-	g.unwritten(rejected)
+	g.failUnwritten(rejected)
 	for i, command := range g.commands {
 		if command == nil {
 			continue

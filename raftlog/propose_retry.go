@@ -79,19 +79,19 @@ func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r eve
 		return r, nil
 	case errors.Is(r.Refusal, event.ErrRunNotFound):
 		return r, nil // nothing was ever written to it
-	case b.Producer != nil && !beforeDuplicates(r.Refusal):
+	case b.Producer != nil && !precedesDuplicateCheck(r.Refusal):
 		// The state machine remembers the sequence numbers of a producer. It has checked for a duplicate before this refusal,
 		// and found none. So the first attempt was never written.
 		return r, nil
 	case b.Expect != nil && len(b.Events) > 0 && !errors.Is(r.Refusal, event.ErrRunDeleted):
 		// The append names the offset at which it must land. So the events at that offset show whether the first attempt did.
-		return p.compare(ctx, b, r)
+		return p.resolveFromLog(ctx, b, r)
 	}
 	return event.Result{}, p.giveUp(r.Refusal)
 }
 
-// beforeDuplicates reports whether the state machine checks this reason before it checks for duplicates.
-func beforeDuplicates(r event.Refusal) bool {
+// precedesDuplicateCheck reports whether the state machine checks this reason before it checks for duplicates.
+func precedesDuplicateCheck(r event.Refusal) bool {
 	for _, e := range []error{event.ErrRunDeleted, event.ErrEpochRequired, event.ErrFenced, event.ErrProducerFenced} {
 		if errors.Is(r, e) {
 			return true
@@ -100,9 +100,9 @@ func beforeDuplicates(r event.Refusal) bool {
 	return false
 }
 
-// compare checks whether the events of the batch are in the log at their expected offset. If they are, an earlier
+// resolveFromLog checks whether the events of the batch are in the log at their expected offset. If they are, an earlier
 // attempt wrote them, and the result is that of a successful append. Otherwise the rejection is right.
-func (p *proposal) compare(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
+func (p *proposal) resolveFromLog(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
 	ours, err := p.isInLog(ctx, b, r.Index)
 	switch {
 	case err != nil:

@@ -101,7 +101,7 @@ func (c *hashCheck) compare(ctx context.Context, index uint64) hashComparison {
 		})
 	}
 	asked.Wait()
-	return agree(index, local, hashes, conf.Servers)
+	return compareHashes(index, local, hashes, conf.Servers)
 }
 
 // hashStatus says whether this node's state is right.
@@ -128,10 +128,10 @@ type hashComparison struct {
 	hashes    map[string]uint64
 }
 
-// agree compares this node's hash (local) with the hashes of the members at one log index. The majority of the voters decides
+// compareHashes compares this node's hash (local) with the hashes of the members at one log index. The majority of the voters decides
 // which hash is right, because clients got their results from a state that a majority has. hashes does not contain the members
 // that could not respond.
-func agree(index, local uint64, hashes map[string]uint64, members []raft.Server) hashComparison {
+func compareHashes(index, local uint64, hashes map[string]uint64, members []raft.Server) hashComparison {
 	result := hashComparison{index: index, local: local, hashes: hashes}
 	voters, votes := 0, map[uint64]int{}
 	for _, s := range members {

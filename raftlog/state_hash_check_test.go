@@ -41,7 +41,7 @@ func TestAgree(t *testing.T) {
 				hashes[string(members[i].ID)] = h
 			}
 		}
-		a := agree(7, 1, hashes, members)
+		a := compareHashes(7, 1, hashes, members)
 		if a.status != c.want || a.confirmed != c.confirmed || fmt.Sprint(a.differ) != c.differ {
 			t.Errorf("%s: verdict %d, backed %t, differ %v", c.name, a.status, a.confirmed, a.differ)
 		}

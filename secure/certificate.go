@@ -114,7 +114,7 @@ func chain(pair tls.Certificate) []*x509.Certificate {
 	return list
 }
 
-// firstEnd returns the earliest time at which one of the certificates expires.
-func firstEnd(list []*x509.Certificate) time.Time {
+// earliestExpiry returns the earliest time at which one of the certificates expires.
+func earliestExpiry(list []*x509.Certificate) time.Time {
 	return slices.MinFunc(list, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }

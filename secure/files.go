@@ -103,7 +103,7 @@ func (c contents) parse(now time.Time) (*Files, error) {
 	for _, ca := range cas {
 		f.cas.AddCert(ca)
 	}
-	f.expires[FileCA] = firstEnd(cas)
+	f.expires[FileCA] = earliestExpiry(cas)
 	if f.rootKeys, err = parseRootKeys(c[FileRootKeys]); err != nil {
 		return nil, fmt.Errorf("%s: %w", FileRootKeys, err)
 	}
@@ -115,7 +115,7 @@ func (c contents) parse(now time.Time) (*Files, error) {
 	}
 	// A node is both the server and the client of other nodes, so its certificate must allow both uses.
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if err := f.covers(f.node.Leaf, chain(f.node)[1:], usage, now); err != nil {
+		if err := f.verifyChain(f.node.Leaf, chain(f.node)[1:], usage, now); err != nil {
 			return nil, fmt.Errorf("%s is not signed by %s: %w", FileCert, FileCA, err)
 		}
 	}
@@ -149,7 +149,7 @@ func (c contents) pair(cert, key string, now time.Time, expires map[string]time.
 		}
 		return tls.Certificate{}, fmt.Errorf("%s and %s do not fit together: %w", cert, key, err)
 	}
-	expires[cert] = firstEnd(list)
+	expires[cert] = earliestExpiry(list)
 	switch leaf := list[0]; {
 	case now.After(leaf.NotAfter):
 		return tls.Certificate{}, fmt.Errorf("%s has expired on %s", cert, leaf.NotAfter.Format(time.DateTime))
@@ -159,8 +159,8 @@ func (c contents) pair(cert, key string, now time.Time, expires map[string]time.
 	return pair, nil
 }
 
-// covers returns an error unless the CAs sign a node's certificate and it is valid at that time.
-func (f *Files) covers(leaf *x509.Certificate, others []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) error {
+// verifyChain returns an error unless the CAs sign a node's certificate and it is valid at that time.
+func (f *Files) verifyChain(leaf *x509.Certificate, others []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) error {
 	between := x509.NewCertPool()
 	for _, c := range others {
 		between.AddCert(c)

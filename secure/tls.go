@@ -80,7 +80,7 @@ func (f *Files) checkNode(c tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	if NodeID(c.PeerCertificates[0]) == "" {
 		return errors.New("the certificate names no node")
 	}
-	return f.covers(c.PeerCertificates[0], c.PeerCertificates[1:], usage, time.Now())
+	return f.verifyChain(c.PeerCertificates[0], c.PeerCertificates[1:], usage, time.Now())
 }
 
 // NodeOf returns the id of the node at the other end of a checked connection.

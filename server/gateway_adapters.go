@@ -130,15 +130,15 @@ func (s subscriptions) WatchSubscriptions() gateway.Watch { return s.Machine.Wat
 
 // WokenWebhooks returns the webhooks to deliver. A subscription gets none after its key has expired.
 func (s subscriptions) WokenWebhooks() []event.Subscription {
-	return s.valid(s.Machine.WokenWebhooks())
+	return s.withoutExpiredKeys(s.Machine.WokenWebhooks())
 }
 
 // ReadyWebhooks returns the subscriptions to ready runs whose keys have not expired.
 func (s subscriptions) ReadyWebhooks() []event.Subscription {
-	return s.valid(s.Machine.ReadyWebhooks())
+	return s.withoutExpiredKeys(s.Machine.ReadyWebhooks())
 }
 
-func (s subscriptions) valid(all []event.Subscription) []event.Subscription {
+func (s subscriptions) withoutExpiredKeys(all []event.Subscription) []event.Subscription {
 	now := time.Now()
 	return slices.DeleteFunc(all, func(w event.Subscription) bool { return access.Expired(s.AccessReader, w.Owner, now) })
 }

@@ -1,7 +1,7 @@
 // One row in the list of runs.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { relatives } from "./run/related-runs.js";
-import { lasted } from "./run/imported-times.js";
+import { durationOf } from "./run/imported-times.js";
 import { agentCell, summaryCells, titleCell } from "./list-cells.js";
 import { ago, briefId, duration, number, roughly } from "./text/format.js";
 import { status, waitDetail } from "./wait-status.js";
@@ -18,7 +18,7 @@ const silentAfterMs = 10_000;
  */
 export function runRow(r, changed, error) {
   const silenceMs = Date.now() - r.updatedAt;
-  const durationMs = lasted(r, Date.now());
+  const durationMs = durationOf(r, Date.now());
   const detail = waitDetail(r);
   // A run that was created without a thread has its own id as that of the thread. A link would only repeat it.
   const threadLink =

@@ -5,7 +5,7 @@ import { BulkActions } from "./bulk/dialog.js";
 import { FailureCauses } from "./list-failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { Filters, ofThread } from "./search/filters.js";
-import { toThreads } from "./search/threads-by-metadata.js";
+import { threadsLink } from "./search/threads-by-metadata.js";
 import { followChanges, throttled } from "./api/change-feed.js";
 import { summaryHeads } from "./list-cells.js";
 import { waits } from "./wait-status.js";
@@ -101,7 +101,7 @@ class RunListView {
     const loadOlder = () => pages.loadOlder().catch(frame.fail);
     return html`
     ${this.#toolbar()}
-    ${filters.others()}${toThreads(frame.query)}${bulk.dialog()}
+    ${filters.others()}${threadsLink(frame.query)}${bulk.dialog()}
     ${this.#table()}
     ${pages.nextPagePath ? html`<button @click=${loadOlder}>Older runs</button>` : nothing}`;
   }

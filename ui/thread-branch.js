@@ -42,7 +42,7 @@ export const isSummary = (m) => m.activityType === "runlog.summary";
  * @param {Branch} branch
  * @returns {Promise<string | undefined>}
  */
-export async function startOfView({ messages, runIds }) {
+export async function firstMessageAfterSummary({ messages, runIds }) {
   if (!messages.some(isSummary)) return undefined;
   /** @type {Branch} */
   const summarized = await getExact(`${runPath(runIds[runIds.length - 1])}/transcript?scope=branch&summarized=true`);

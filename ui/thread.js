@@ -5,7 +5,7 @@
 // "Summary" has two meanings here. A run's summary is its title with its counts of tool calls and tokens. A summary
 // message (`isSummary`) is a text that the model gets instead of the older messages of a long chat.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { inTurnOrder, isSummary, startOfView, Versions } from "./thread-branch.js";
+import { inTurnOrder, isSummary, firstMessageAfterSummary, Versions } from "./thread-branch.js";
 import { FailureCauses } from "./list-failure-causes.js";
 import { copyCurl, curl } from "./copy-button.js";
 import { downloadMarkdown } from "./markdown-download.js";
@@ -61,7 +61,7 @@ class ThreadView {
     // `want(key)` returns the last loaded value, and loads again if the key is new. These two keys serve only for that.
     this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
     // The id of the oldest message that the model still gets in full.
-    this.viewStart = new LatestRequest((/** @type {string} */ _) => startOfView(this.branch), frame.draw, frame.fail);
+    this.viewStart = new LatestRequest((/** @type {string} */ _) => firstMessageAfterSummary(this.branch), frame.draw, frame.fail);
     this.reloadSoon = throttled(() => this.#load(), frame.fail);
     this.cards = new InterruptCards(frame, this.reloadSoon);
     this.title = new Title(frame, () => this.#load());

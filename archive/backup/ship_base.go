@@ -21,15 +21,15 @@ func (s *Shipper) WriteBase(ctx context.Context) error {
 	return s.writeBaseIf(ctx, func() bool { return !s.Status().Settled })
 }
 
-// freeRepairs is how many bases can close gaps in quick succession. After that, there is one in each maxPause*Config.Interval,
+// repairBurst is how many bases can close gaps in quick succession. After that, there is one in each maxPause*Config.Interval,
 // which is a minute by default. So a bucket that loses objects all the time does not get one base after the other.
-const freeRepairs = 8
+const repairBurst = 8
 
 // repairGaps writes a base whenever the backup needs one, until ctx ends.
 func (s *Shipper) repairGaps(ctx context.Context) {
 	timePerRepair := maxPause * s.cfg.Interval
-	// nextAllowed is the earliest time of the next repair. It works like a token bucket with freeRepairs tokens: each repair
-	// moves it forward by timePerRepair, and it lags behind the present by at most freeRepairs times that.
+	// nextAllowed is the earliest time of the next repair. It works like a token bucket with repairBurst tokens: each repair
+	// moves it forward by timePerRepair, and it lags behind the present by at most repairBurst times that.
 	for nextAllowed := (time.Time{}); ctx.Err() == nil; {
 		needed := false
 		err := s.writeBaseIf(ctx, func() bool { needed = s.progress.needsBase(); return needed })
@@ -39,7 +39,7 @@ func (s *Shipper) repairGaps(ctx context.Context) {
 			continue
 		}
 		if needed {
-			nextAllowed = latest(nextAllowed, time.Now().Add(-freeRepairs*timePerRepair)).Add(timePerRepair)
+			nextAllowed = latest(nextAllowed, time.Now().Add(-repairBurst*timePerRepair)).Add(timePerRepair)
 		}
 		select {
 		case <-s.progress.gap: // there may be a new gap

@@ -39,10 +39,10 @@ func (l *lineEnds) Read(p []byte) (int, error) {
 // lines. Each input line becomes one output line, so that line numbers stay correct. A line that does not
 // belong to such a stream is returned unchanged.
 type streamText struct {
-	r    *bufio.Reader
-	line []byte // the rest of the current line
-	mid  bool   // the end of the current line has not been read; its field name is already processed
-	drop bool   // skip the rest of the current line
+	r       *bufio.Reader
+	line    []byte // the rest of the current line
+	midLine bool   // the end of the current line has not been read; its field name is already processed
+	drop    bool   // skip the rest of the current line
 }
 
 // Read returns the next bytes, at most one line at a time.
@@ -53,11 +53,11 @@ func (s *streamText) Read(p []byte) (int, error) {
 			return 0, err
 		}
 		endsLine := line[len(line)-1] == '\n'
-		if !s.mid {
+		if !s.midLine {
 			line, s.drop = data(line)
 		}
 		// The next part continues this line unless it has ended. A dropped line leaves only its line break.
-		if s.mid = !endsLine; s.drop {
+		if s.midLine = !endsLine; s.drop {
 			line = nil
 			if endsLine {
 				line = []byte("\n")

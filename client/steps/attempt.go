@@ -65,7 +65,7 @@ func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
 		// A step with NoRepeat has timed out. Its function may still have its effect, so no further attempt follows.
 		r := a.ended
 		r.Interrupted, r.Code = true, event.CodeStepTimeout
-		return a.storeFailure(a.outcome(r), each(a.messages, span.withdrawal))
+		return a.storeFailure(a.outcome(r), eventsOfSpans(a.messages, span.withdrawal))
 	case err == errExpired:
 		// Any other step that has timed out may try again. failed(isTool) makes an error of the record, and retries(timedOut)
 		// returns the step's retry policy.
@@ -121,7 +121,7 @@ func (a *attempt) outcome(r record) record {
 
 // succeed stores the events of the attempt, and then its value.
 func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, error) {
-	r, all := a.outcome(a.ended), append(each(a.messages, span.end), events...)
+	r, all := a.outcome(a.ended), append(eventsOfSpans(a.messages, span.end), events...)
 	r.Value = value
 	switch {
 	case a.callID == "": // only a tool has a result event
@@ -147,12 +147,12 @@ func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, 
 func (a *attempt) reject(why error) (record, error) {
 	r := failureOf(withCode(why)).ofStep(a.ended)
 	r.Code = event.CodeResultNotStored
-	return a.storeFailure(a.outcome(r), each(a.messages, span.withdrawal))
+	return a.storeFailure(a.outcome(r), eventsOfSpans(a.messages, span.withdrawal))
 }
 
 // fail stores the failure in r, as the outcome of the step or with the time of its next attempt.
 func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (record, error) {
-	x, withdrawals := a.outer.execution, each(a.messages, span.withdrawal)
+	x, withdrawals := a.outer.execution, eventsOfSpans(a.messages, span.withdrawal)
 	delay, again := a.nextAttempt(ctx, retry, why)
 	if !again {
 		return a.storeFailure(a.outcome(r), withdrawals)
@@ -170,13 +170,13 @@ func (a *attempt) cutOff() {
 	if a.ended.Usage != nil {
 		usage = append(usage, record{Usage: a.ended.Usage})
 	}
-	if x.store(each(a.messages, span.withdrawal), usage...) == nil { // after an error, the work has stopped
+	if x.store(eventsOfSpans(a.messages, span.withdrawal), usage...) == nil { // after an error, the work has stopped
 		x.markStored(a.step)
 	}
 }
 
-// each returns one event for each span, such as its END.
-func each(spans []span, eventOf func(span) event.Event) []event.Event {
+// eventsOfSpans returns one event for each span, such as its END.
+func eventsOfSpans(spans []span, eventOf func(span) event.Event) []event.Event {
 	var events []event.Event
 	for _, s := range spans {
 		events = append(events, eventOf(s))

@@ -28,14 +28,14 @@ const (
 type clock struct {
 	began         time.Time     // with the monotonic clock
 	logAhead      event.Time    // the log's time is at least this far ahead of this clock
-	ahead         time.Duration // how far the cluster's clock is ahead
+	clusterAhead  time.Duration // how far the cluster's clock is ahead
 	stamp         *clockStamp   // for this host's records. nil without a claim, or from an older node
 	skipped       *atomic.Int64 // how many milliseconds skips have moved this clock. nil unless the node is temporary
 	skippedBefore int64         // the skips that logAhead and ahead include
 }
 
 // clockStamp goes into a step record that has a time. It relates the clock of the writing host to the time of the log, so that
-// a later host can convert that time: see [clock.stored]. Its JSON is stored.
+// a later host can convert that time: see [clock.fromRecord]. Its JSON is stored.
 type clockStamp struct {
 	Skew  event.Time `json:"skew"`  // the log's time was at most this far ahead of the host
 	Leaps event.Time `json:"leaps"` // the total by which the log's time had moved while no leader measured it
@@ -50,7 +50,7 @@ func newClock(claimed *client.ClaimedRun) clock {
 	c.logAhead = floorMs(claimed.ClockAhead)
 	if reported := claimed.Clock; reported != nil {
 		// -floorMs(-d) rounds up, so Skew stays an upper bound.
-		c.ahead, c.stamp = reported.ClusterAhead, &clockStamp{-floorMs(-reported.MostAhead), floorMs(reported.Leaps)}
+		c.clusterAhead, c.stamp = reported.ClusterAhead, &clockStamp{-floorMs(-reported.MostAhead), floorMs(reported.Leaps)}
 	}
 	return c
 }
@@ -86,11 +86,11 @@ func (c clock) after(d time.Duration) event.Time { return roundUp(c.now().Add(d)
 // at converts a time of the wall clock.
 func (c clock) at(t time.Time) event.Time { return roundUp(t.Add(c.lead(time.Now()))) }
 
-// stored converts a time that another host has stored to this clock. stamp is from the same record. If that host was 10 s
+// fromRecord converts a time that another host has stored to this clock. stamp is from the same record. If that host was 10 s
 // behind the log, and this one is 2 s behind, its 12:00:00 is 12:00:08 here.
 //
 // The time stays as it is without a stamp: if this host has written the record, or if one of the hosts had none.
-func (c clock) stored(until event.Time, stamp *clockStamp) event.Time {
+func (c clock) fromRecord(until event.Time, stamp *clockStamp) event.Time {
 	if until == 0 || stamp == nil || c.stamp == nil {
 		return until
 	}
@@ -112,7 +112,7 @@ func (c clock) fromLog(t event.Time) event.Time { return max(t-c.logAhead, 1) }
 // expiry converts the end of an interrupt from the wall clock to that of the cluster. It never makes it earlier, because the
 // cluster's clock can be the wrong one, and be corrected later.
 func (c clock) expiry(t time.Time) time.Time {
-	ahead := c.ahead + c.lead(time.Now())
+	ahead := c.clusterAhead + c.lead(time.Now())
 	// Move the time if the cluster's clock is clearly ahead, or if a test has skipped time. The zero time means no expiry.
 	if !t.IsZero() && (c.stamp != nil && ahead > maxSkew || c.skipped != nil && c.skipped.Load() > 0) {
 		return t.Add(ahead.Round(time.Millisecond))

@@ -22,25 +22,25 @@ type slotPool struct {
 
 	// A slot is free, taken by a run, or reserved for the open claim. A run that wants its slot back has priority over that
 	// claim. If no slot is free, the pool closes wanted, and the host then ends the claim.
-	mu       sync.Mutex
-	reserved int                   // for the open claim
-	wanted   chan struct{}         // closed when a run waits for a slot. nil if that has happened, or no claim is open
-	runs     int                   // all runs on this host, with or without a slot
-	taken    int                   // runs with a slot
-	waiting  []*slot               // runs that want a slot back. They get the next free slots, before any claim
-	left     time.Time             // when a run last ended, or when the host began
-	newest   map[event.RunID]*slot // the work at the highest epoch, for each run on this host
+	mu           sync.Mutex
+	reserved     int                   // for the open claim
+	wanted       chan struct{}         // closed when a run waits for a slot. nil if that has happened, or no claim is open
+	runs         int                   // all runs on this host, with or without a slot
+	taken        int                   // runs with a slot
+	waiting      []*slot               // runs that want a slot back. They get the next free slots, before any claim
+	lastRunEnded time.Time             // when a run last ended, or when the host began
+	newest       map[event.RunID]*slot // the work at the highest epoch, for each run on this host
 }
 
 // slot is one run's entry in the pool, for the work at one epoch. The entry exists until that work ends, also while the run has
 // given up its slot. Its field taken says whether the run counts against the concurrency at present.
 type slot struct {
-	pool    *slotPool
-	claimed client.ClaimedRun
-	logger  *slog.Logger // of the host
-	stop    context.CancelCauseFunc
-	before  <-chan struct{} // closed when this host's work on the run at an older epoch has ended. nil: there is none
-	done    chan struct{}   // closed when the work at this epoch has ended
+	pool           *slotPool
+	claimed        client.ClaimedRun
+	logger         *slog.Logger // of the host
+	stop           context.CancelCauseFunc
+	olderEpochDone <-chan struct{} // closed when this host's work on the run at an older epoch has ended. nil: there is none
+	done           chan struct{}   // closed when the work at this epoch has ended
 
 	// The following come from the call of Serve that has claimed the run.
 	instance  string // the name under which the host gives a run back
@@ -52,7 +52,7 @@ type slot struct {
 }
 
 func newSlotPool(limit int) *slotPool {
-	return &slotPool{limit: limit, freed: make(chan struct{}, 1), left: time.Now(), newest: map[event.RunID]*slot{}}
+	return &slotPool{limit: limit, freed: make(chan struct{}, 1), lastRunEnded: time.Now(), newest: map[event.RunID]*slot{}}
 }
 
 func (pool *slotPool) free() int {
@@ -81,7 +81,7 @@ func (pool *slotPool) unreserve() {
 func (pool *slotPool) emptyFor() (d time.Duration, empty bool) {
 	pool.mu.Lock()
 	defer pool.mu.Unlock()
-	return time.Since(pool.left), pool.runs == 0
+	return time.Since(pool.lastRunEnded), pool.runs == 0
 }
 
 // await waits until a slot is free or ctx ends. Only one goroutine may call it.
@@ -102,7 +102,7 @@ func (pool *slotPool) take(claimed client.ClaimedRun, stop context.CancelCauseFu
 	p := &slot{pool: pool, claimed: claimed, stop: stop, taken: true, done: make(chan struct{})}
 	if old := pool.newest[claimed.RunID]; old != nil {
 		old.stop(&event.Fenced{CurrentEpoch: claimed.Epoch})
-		p.before = old.done
+		p.olderEpochDone = old.done
 	}
 	pool.newest[claimed.RunID] = p
 	pool.runs, pool.taken, pool.reserved = pool.runs+1, pool.taken+1, max(pool.reserved-1, 0)
@@ -127,8 +127,8 @@ func (pool *slotPool) grantToWaiting() {
 
 // awaitTurn waits until the work at an older epoch has ended.
 func (p *slot) awaitTurn() {
-	if p.before != nil {
-		<-p.before
+	if p.olderEpochDone != nil {
+		<-p.olderEpochDone
 	}
 }
 
@@ -170,6 +170,6 @@ func (p *slot) leave() {
 	if pool.newest[p.claimed.RunID] == p {
 		delete(pool.newest, p.claimed.RunID)
 	}
-	pool.runs, pool.left = pool.runs-1, time.Now()
+	pool.runs, pool.lastRunEnded = pool.runs-1, time.Now()
 	close(p.done)
 }

@@ -16,11 +16,11 @@ import (
 // The warnings about mistakes that can make a new host behave differently. The mistakes do not always do harm, so an
 // error would break programs that work.
 const (
-	sharedName = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
+	sharedNameWarning = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
 		"Give the steps of each goroutine their own names"
-	unknownCall = "runlog: an interrupt names a tool call that was not made, so the tool can have its effect twice if the interrupt opens again. " +
+	unknownCallWarning = "runlog: an interrupt names a tool call that was not made, so the tool can have its effect twice if the interrupt opens again. " +
 		"Call Step.ToolCall before you ask"
-	noFields = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
+	noFieldsWarning = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
 )
 
 // warning identifies a mistake that a logger has got already.
@@ -61,7 +61,7 @@ func watchName(ctx context.Context, step stepCall) (ended func()) {
 	open.contexts[name] = &ctx
 	open.mu.Unlock()
 	if other != nil && (*other).Err() == nil && ctx.Err() == nil && name != "" {
-		warnOnce(step.outer.execution, sharedName, "step", name)
+		warnOnce(step.outer.execution, sharedNameWarning, "step", name)
 	}
 	return func() {
 		open.mu.Lock()
@@ -75,7 +75,7 @@ func watchName(ctx context.Context, step stepCall) (ended func()) {
 // checkFields warns if JSON has dropped all fields of a result, or of its elements.
 func checkFields(step stepCall, result reflect.Type, value json.RawMessage) {
 	if bytes.Contains(value, []byte("{}")) && hidesAllFields(result, nil) {
-		warnOnce(step.outer.execution, noFields, "step", step.name(), "type", result.String())
+		warnOnce(step.outer.execution, noFieldsWarning, "step", step.name(), "type", result.String())
 	}
 }
 
@@ -102,7 +102,7 @@ func checkInterrupts(x *execution, notes []note) {
 		if json.Unmarshal(n.Interrupt, &interrupt) != nil || interrupt.ToolCallID == "" || x.journal.hasMade(interrupt.ToolCallID) {
 			continue
 		}
-		if _, warned := warnings.Load(warning{x.logger, unknownCall}); warned {
+		if _, warned := warnings.Load(warning{x.logger, unknownCallWarning}); warned {
 			return
 		}
 		// An earlier host or run can have made the call. So search the conversation up to this run, its branch.
@@ -110,7 +110,7 @@ func checkInterrupts(x *execution, notes []note) {
 		if err == nil && !slices.ContainsFunc(branch.Messages, func(m client.Message) bool {
 			return slices.ContainsFunc(m.ToolCalls, func(c client.MessageCall) bool { return c.ID == interrupt.ToolCallID })
 		}) {
-			warnOnce(x, unknownCall, "question", interrupt.ID, "toolCallId", interrupt.ToolCallID)
+			warnOnce(x, unknownCallWarning, "question", interrupt.ID, "toolCallId", interrupt.ToolCallID)
 		}
 	}
 }

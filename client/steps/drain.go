@@ -19,14 +19,14 @@ var ErrDrained = errors.New("the host is draining")
 // defaultDrainWithin is a little less than the 30 s that Kubernetes waits after SIGTERM.
 const defaultDrainWithin = 25 * time.Second
 
-// lastCallsWithin is how long a host's last requests, such as releases, may take after its drain has used up its time. It is
+// cleanupTimeout is how long a host's last requests, such as releases, may take after its drain has used up its time. It is
 // long enough to get past one node that does not respond. If the requests fail, the leases expire.
-const lastCallsWithin = 2500 * time.Millisecond
+const cleanupTimeout = 2500 * time.Millisecond
 
 // timeDrain starts the timer of a drain. When the drain has used up its time, the timer calls overdue.
 //
 // The result cleanup is the context for the requests with which a host cleans up, such as releases. It outlives ctx, and ends
-// lastCallsWithin after the call of overdue. The caller must call end, and then wait for goroutines.
+// cleanupTimeout after the call of overdue. The caller must call end, and then wait for goroutines.
 func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overdue func()) (cleanup context.Context, end func()) {
 	cleanup, end = context.WithCancel(context.WithoutCancel(ctx))
 	if c.Drain == nil {
@@ -37,7 +37,7 @@ func (c Config) timeDrain(ctx context.Context, goroutines *sync.WaitGroup, overd
 		case <-c.Drain:
 			if sleep.For(cleanup, cmp.Or(c.DrainWithin, defaultDrainWithin)) == nil {
 				overdue()
-				_ = sleep.For(cleanup, lastCallsWithin)
+				_ = sleep.For(cleanup, cleanupTimeout)
 				end()
 			}
 		case <-cleanup.Done():

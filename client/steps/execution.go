@@ -105,7 +105,7 @@ func (x *execution) prepare() error {
 	// Two lists of events are appended. The first withdraws the messages and tool calls that a dead host has left open.
 	// The second has results of approved tools: a failed run that resumed the same interrupt can have finished such a tool,
 	// although this run's conversation lacks the result.
-	for _, e := range append(each(x.journal.open, span.withdrawal), x.earlier.results(x.journal.hasResult)...) {
+	for _, e := range append(eventsOfSpans(x.journal.open, span.withdrawal), x.earlier.results(x.journal.hasResult)...) {
 		if err := x.writer.append(e); err != nil && !isRejected(err) { // rejected: it is not open, or has a result
 			return err
 		}

@@ -19,8 +19,8 @@ const (
 	maxErrorChars = 100_000
 	// maxFailureBytes limits a stack, and each text of a cause or of an agent's failure.
 	maxFailureBytes = 32 << 10
-	// maxBy limits the length of a record's field By, which names the failed steps that the error wraps.
-	maxBy = 100
+	// maxFailedSteps limits the length of a record's field By, which names the failed steps that the error wraps.
+	maxFailedSteps = 100
 )
 
 // clipped returns a text as valid UTF-8 of at most maxFailureBytes.
@@ -51,7 +51,7 @@ func failureOf(err error) (f failure) {
 			if id, ok := e.(outdatedInterrupt); ok {
 				f.outdated = id
 			}
-			if failed, ok := e.(*Error); ok && len(f.by) < maxBy && !slices.Contains(f.by, failed.Step) {
+			if failed, ok := e.(*Error); ok && len(f.by) < maxFailedSteps && !slices.Contains(f.by, failed.Step) {
 				f.by = append(f.by, failed.Step)
 				if f.inner == nil {
 					f.inner = failed

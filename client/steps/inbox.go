@@ -73,7 +73,7 @@ func Inbox(ctx context.Context, name string, d time.Duration) ([]Input, error) {
 			if r.Step != "" {
 				// The waiter needs the kind of the wait that has ended last, to detect a race: see [waiter.handOver]. It does not
 				// know of this one if the first check has succeeded.
-				t.outer.execution.openSteps.ended.Store(w)
+				t.outer.execution.openSteps.lastEndedWait.Store(w)
 			}
 			w.settle()
 			if err != nil || r.Step != "" {

@@ -50,8 +50,8 @@ func (j *journal) expected(prefix string) []expectedCall {
 	return j.histories.expected(prefix)
 }
 
-// hasOnly reports whether the names of all recorded steps begin with prefix.
-func (j *journal) hasOnly(prefix string) bool {
+// allNamesHavePrefix reports whether the names of all recorded steps begin with prefix.
+func (j *journal) allNamesHavePrefix(prefix string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for name := range j.histories.steps {

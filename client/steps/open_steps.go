@@ -24,9 +24,9 @@ var errReturned = errors.New("steps: the agent has returned, so no step can begi
 // An open step does no work in three cases: it is parked (it waits for a time, a message or a child), a drain does not let it
 // start, or it encloses other open steps.
 type openSteps struct {
-	writer  *runWriter
-	changed chan struct{}        // gets a token after a change that can concern the waiter
-	ended   atomic.Pointer[wait] // the wait that has got its result last. The waiter compares the next one with it
+	writer        *runWriter
+	changed       chan struct{}        // gets a token after a change that can concern the waiter
+	lastEndedWait atomic.Pointer[wait] // the wait that has got its result last. The waiter compares the next one with it
 
 	mu        sync.Mutex
 	exited    sync.Cond // signalled when the last open step of a scope returns
@@ -39,7 +39,7 @@ type openSteps struct {
 	// unusedResults estimates how many goroutines are busy between two steps. It rises when a step returns, and falls when a
 	// step is called, but not below 0. While it is above 0, the waiter waits longer before it releases the run.
 	unusedResults int
-	last          time.Time // of the last change
+	lastChange    time.Time // of the last change
 }
 
 func newOpenSteps(w *runWriter) *openSteps {
@@ -53,7 +53,7 @@ func (a *openSteps) change(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	f()
-	a.last = time.Now()
+	a.lastChange = time.Now()
 	// The drain is over if it holds a step back, no other step works, and no parked wait is worth waiting for. finishInDrain
 	// finds such waits, for example a short sleep inside another step.
 	if a.heldBack > 0 && a.onlyWaits() && !a.parked.finishInDrain() {

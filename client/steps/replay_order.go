@@ -114,10 +114,10 @@ func (o *replayOrder) await(ctx context.Context) {
 	}
 }
 
-// completes waits briefly, and reports whether other goroutines make all missing calls meanwhile. [Changed] needs this: if
+// othersCatchUp waits briefly, and reports whether other goroutines make all missing calls meanwhile. [Changed] needs this: if
 // calls are still missing afterwards, they must come later in the caller's own code, so an earlier host has been past this
 // point. Nothing tells whether such goroutines exist, so the wait for each call is short.
-func (o *replayOrder) completes() bool {
+func (o *replayOrder) othersCatchUp() bool {
 	for rounds := 0; ; {
 		_, made := o.next()
 		if made == nil || rounds == callRounds {
@@ -176,7 +176,7 @@ func Changed(ctx context.Context, name string) (bool, error) {
 	return s.decide(marker.local, func() (bool, error) {
 		// No host has stored this change, but a stored step is still missing. So an earlier host has passed this point
 		// with the old code.
-		if !s.history(marker.local).called() && !s.order.completes() {
+		if !s.history(marker.local).called() && !s.order.othersCatchUp() {
 			return false, nil
 		}
 		// Store the change as a step, so that later hosts take the new path, too.

@@ -93,7 +93,7 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 		// The last attempt has failed, on this host or an earlier one. Unless the next one has begun and was cut off, wait until
 		// it is due. clock.stored converts that time from the clock of the host that has stored it.
 		if t.history.failures > 0 && !t.history.cutOff() {
-			w := &wait{until: t.outer.execution.clock.stored(t.history.until, t.history.stamp), retries: true}
+			w := &wait{until: t.outer.execution.clock.fromRecord(t.history.until, t.history.stamp), isBackoff: true}
 			err := t.park(ctx, w)
 			w.settle() // tells the goroutine that has ended the wait that this step has moved on
 			// The step's context has ended during the wait, so the last error becomes its outcome. If the work has

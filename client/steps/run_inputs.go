@@ -41,9 +41,9 @@ func FirstInput(ctx context.Context) (input json.RawMessage, err error) {
 	return input, err
 }
 
-// declaredInput returns the input of a [TypedAgent]. If the run resumes an interrupt, its input gains the fields of the
+// typedAgentInput returns the input of a [TypedAgent]. If the run resumes an interrupt, its input gains the fields of the
 // first input that it lacks.
-func declaredInput(ctx context.Context) (json.RawMessage, error) {
+func typedAgentInput(ctx context.Context) (json.RawMessage, error) {
 	own, err := inputOf(ctx)
 	if err != nil || !hasResume(own) {
 		return own, err

@@ -89,7 +89,7 @@ func (t stepCall) waitsUntil(own event.Time) event.Time {
 	// cutOff is true if an earlier host has begun the wait, and has not ended it.
 	if t.history.cutOff() {
 		// The clocks of hosts differ. With the stamp of the earlier host's clock, stored converts its time to this host's clock.
-		return t.outer.execution.clock.stored(t.history.until, t.history.stamp)
+		return t.outer.execution.clock.fromRecord(t.history.until, t.history.stamp)
 	}
 	return own
 }

@@ -112,7 +112,7 @@ func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes 
 	}
 	if err == nil && !t.mayRepeat && (t.history.cutOff() || t.history.cutOffEarlier) {
 		// An attempt of a step with NoRepeat has begun and never ended. It may have had its effect.
-		return t.interrupt(begin)
+		return t.storeCutOff(begin)
 	}
 	if err == nil && !resumes {
 		// A drain holds a new step back, and a run that has given up its slots takes them back.
@@ -172,8 +172,8 @@ func (t stepCall) adopt(begin, r record) (record, error) {
 	return r, err
 }
 
-// interrupt stores that a step was cut off and must not run again. This is not an interrupt of AG-UI, which asks a user.
-func (t stepCall) interrupt(begin record) (record, error) {
+// storeCutOff stores that a step was cut off and must not run again. This is not an interrupt of AG-UI, which asks a user.
+func (t stepCall) storeCutOff(begin record) (record, error) {
 	x := t.outer.execution
 	r := record{Step: t.name(), Interrupted: true}
 	var before []event.Event

@@ -77,7 +77,7 @@ func convertNumbers(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Interface:
 		if v.CanSet() && !v.IsNil() {
-			v.Set(reflect.ValueOf(withNumbers(v.Interface())))
+			v.Set(reflect.ValueOf(convertNumbersInAny(v.Interface())))
 		}
 	case reflect.Pointer:
 		convertNumbers(v.Elem())
@@ -103,18 +103,18 @@ func convertNumbers(v reflect.Value) {
 	}
 }
 
-// withNumbers is convertNumbers for what the decoder makes for an interface.
-func withNumbers(value any) any {
+// convertNumbersInAny is convertNumbers for what the decoder makes for an interface.
+func convertNumbersInAny(value any) any {
 	switch v := value.(type) {
 	case json.Number:
 		return numberOf(v)
 	case []any:
 		for i := range v {
-			v[i] = withNumbers(v[i])
+			v[i] = convertNumbersInAny(v[i])
 		}
 	case map[string]any:
 		for name := range v {
-			v[name] = withNumbers(v[name])
+			v[name] = convertNumbersInAny(v[name])
 		}
 	}
 	return value

@@ -62,7 +62,7 @@ func summarize(ctx context.Context, root *scope) error {
 	}
 	s := summaries{Summarize: x.config.Summarize, x: x}
 	// No new summary begins in a run that resumes an interrupt, or once the agent has stored a step of its own.
-	mayBegin := !x.resumesInterrupt && x.journal.hasOnly(summaryPrefix)
+	mayBegin := !x.resumesInterrupt && x.journal.allNamesHavePrefix(summaryPrefix)
 	for n := 1; ; n++ {
 		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), mayRepeat: true}
 		var due *client.NextSummary

@@ -105,6 +105,6 @@ func (x *execution) idleState() (awaited client.Awaited, until event.Time, ok bo
 	awaited, until = open.parked.awaited() // parked has the steps that wait
 	// All open steps wait, no wait is over, and the agent has had a moment to call further steps. A run whose work has stopped
 	// does not count as idle.
-	ok = len(open.parked) > 0 && open.onlyWaits() && open.parked.firstOver(now) == nil && time.Since(open.last) >= settleFor
+	ok = len(open.parked) > 0 && open.onlyWaits() && open.parked.firstOver(now) == nil && time.Since(open.lastChange) >= settleFor
 	return awaited, until, ok && x.writer.stopped() == nil
 }

@@ -28,7 +28,7 @@ type TypedAgent[In, Out any] event.AgentName
 func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, input In) (Out, error)) Agent {
 	return func(ctx context.Context, run event.Run) error {
 		var input In
-		raw, err := declaredInput(ctx)
+		raw, err := typedAgentInput(ctx)
 		if err != nil {
 			return err
 		}

@@ -20,10 +20,10 @@ var errAbandoned = errors.New("steps: the function that has begun this wait has 
 // step then stores its result and calls settle. Only then does the waiter end the next wait. So the results are stored in the
 // order in which the waits have ended.
 type wait struct {
-	until   event.Time // on the clock of the execution. 0: none
-	message bool       // it waits for a message in the run's inbox
-	key     string     // the key of the call whose child it waits for, or empty
-	retries bool       // it is the pause between two attempts of a step. It outlasts the function that has called the step
+	until     event.Time // on the clock of the execution. 0: none
+	message   bool       // it waits for a message in the run's inbox
+	key       string     // the key of the call whose child it waits for, or empty
+	isBackoff bool       // it is the pause between two attempts of a step. It outlasts the function that has called the step
 
 	// The following are set by park.
 	ctx       context.Context
@@ -60,7 +60,7 @@ func (w *wait) settle() {
 // unwanted reports whether the step is about to give up: its context has ended, or the function that has called it has timed
 // out or returned.
 func (w *wait) unwanted() bool {
-	return w.ctx.Err() != nil || w.scope.expired() || w.scope.done && !w.retries
+	return w.ctx.Err() != nil || w.scope.expired() || w.scope.done && !w.isBackoff
 }
 
 // park blocks until the wait is over. After nil, the caller must settle the wait. An error means that ctx has ended, that
@@ -85,7 +85,7 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	// The wait is given up when the function that has called the step returns. For a pause between attempts, the channel stays
 	// nil, so its case never fires.
 	var returned <-chan struct{}
-	if !w.retries {
+	if !w.isBackoff {
 		returned = t.outer.returned
 	}
 	select {

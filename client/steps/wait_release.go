@@ -54,7 +54,7 @@ type waitingRun struct {
 func describeWaitingRun(x *execution, awaited client.Awaited, shortWait bool) waitingRun {
 	steps := x.openSteps
 	run := waitingRun{
-		quiet:       time.Since(steps.last),
+		quiet:       time.Since(steps.lastChange),
 		neededQuiet: settleFor,
 		movable:     x.claimed != nil && !steps.parked.needHost(),
 		shortWait:   shortWait,

@@ -153,7 +153,7 @@ func (wr *waiter) checkCompetitors(competitors client.Awaited, until event.Time)
 func (wr *waiter) handOver(w *wait) {
 	x := wr.x
 	// Waits of different kinds may be in a race. Give the agent a moment to cancel the loser.
-	if previous := x.openSteps.ended.Swap(w); previous != nil && !isSameKind(previous, w) {
+	if previous := x.openSteps.lastEndedWait.Swap(w); previous != nil && !isSameKind(previous, w) {
 		_ = sleep.For(x.writer.ctx, settleFor)
 	}
 	// The run takes back the slots that it has given up, before it continues. unpark fails if the step no longer waits.

@@ -111,7 +111,7 @@ func (c *backupCmd) save(t *cli.Terminal, write func(io.Writer) error) (err erro
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	fmt.Fprintf(t.Err, "%s: %s\n", cli.OneLine(c.Output), describe(info))
+	fmt.Fprintf(t.Err, "%s: %s\n", cli.OneLine(c.Output), describeBackup(info))
 	return nil
 }
 
@@ -188,6 +188,6 @@ func describeReplay(replayed backup.Replayed) string {
 	return fmt.Sprintf("replayed %s and %s, up to the writes of %s", replayed.Base, cli.Plural(uint64(replayed.LogObjects), "log object"), cli.Moment(replayed.LogTime))
 }
 
-func describe(i stored.BackupInfo) string {
+func describeBackup(i stored.BackupInfo) string {
 	return fmt.Sprintf("cluster %s, index %d, state hash %s, %d run ids", cli.OneLine(i.ClusterID), i.Index, cli.OneLine(i.StateHash), i.Runs)
 }

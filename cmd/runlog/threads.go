@@ -41,7 +41,7 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	c.Summary = withSummaries(c.Summary, c.Output, t)
 	tw := tabwriter.NewWriter(t.Out, 0, 0, 2, ' ', 0)
 	if c.Output == "text" {
-		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY"+c.detail("AGENT")+titleHeading(c.Summary))
+		fmt.Fprintln(tw, "THREAD\tRUNS\tOPEN\tLAST ACTIVITY"+c.summaryCell("AGENT")+titleHeading(c.Summary))
 	}
 	n := 0
 	q := client.ThreadListQuery{
@@ -56,7 +56,7 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 			err = cli.PrintJSONLine(t.Out, thread)
 		} else {
 			_, err = fmt.Fprintf(tw, "%s\t%d\t%d\t%s%s\n", cli.OneLine(string(thread.ThreadID)), thread.Runs, len(thread.ActiveRuns),
-				cli.Clock(thread.LastActivity), c.detail(string(thread.Agent))+titleCell(thread.Summary))
+				cli.Clock(thread.LastActivity), c.summaryCell(string(thread.Agent))+titleCell(thread.Summary))
 		}
 		if err != nil {
 			return err
@@ -68,8 +68,8 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return tw.Flush()
 }
 
-// detail returns a cell that only a table with summaries has, with the tab before it.
-func (c *threadsCmd) detail(text string) string {
+// summaryCell returns a cell that only a table with summaries has, with the tab before it.
+func (c *threadsCmd) summaryCell(text string) string {
 	if !c.Summary {
 		return ""
 	}

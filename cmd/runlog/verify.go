@@ -143,7 +143,7 @@ func (c *verifyCmd) file(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", cli.OneLine(c.Path), err)
 	}
-	fmt.Fprintf(t.Out, "backup %s: every checksum fits\n", describe(info))
+	fmt.Fprintf(t.Out, "backup %s: every checksum fits\n", describeBackup(info))
 	printReport(t, r)
 	printArchived(t.Out, &info)
 	return nil

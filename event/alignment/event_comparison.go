@@ -35,40 +35,40 @@ var compared = map[event.Type][]comparedField{
 		{name: "outcome", absent: `{"type":"success"}`}, {name: "result"},
 	},
 	event.TypeRunError:     {{name: "message"}, {name: "code"}},
-	event.TypeStepStarted:  {{name: "stepName"}, fieldLane},
-	event.TypeStepFinished: {{name: "stepName"}, fieldLane},
+	event.TypeStepStarted:  {{name: "stepName"}, fieldSubagentID},
+	event.TypeStepFinished: {{name: "stepName"}, fieldSubagentID},
 
-	event.TypeTextMessageStart: {fieldMessageID, {name: "role", absent: `"assistant"`}, {name: "name"}, fieldLane, fieldMetadata},
-	event.TypeTextMessageEnd:   {fieldMessageID, fieldLane, fieldMetadata},
-	event.TypeTextMessageChunk: {fieldMessageID, {name: "role", absent: `"assistant"`}, {name: "name"}, fieldLane},
+	event.TypeTextMessageStart: {fieldMessageID, {name: "role", absent: `"assistant"`}, {name: "name"}, fieldSubagentID, fieldMetadata},
+	event.TypeTextMessageEnd:   {fieldMessageID, fieldSubagentID, fieldMetadata},
+	event.TypeTextMessageChunk: {fieldMessageID, {name: "role", absent: `"assistant"`}, {name: "name"}, fieldSubagentID},
 
-	event.TypeToolCallStart:  {fieldCallID, {name: "toolCallName"}, fieldParentID, fieldLane, fieldMetadata},
-	event.TypeToolCallEnd:    {fieldCallID, fieldLane, fieldMetadata},
-	event.TypeToolCallChunk:  {fieldCallID, {name: "toolCallName"}, fieldParentID, fieldLane},
-	event.TypeToolCallResult: {fieldCallID, fieldMessageID, {name: "content"}, {name: "role", absent: `"tool"`}, fieldLane, fieldMetadata},
+	event.TypeToolCallStart:  {fieldCallID, {name: "toolCallName"}, fieldParentID, fieldSubagentID, fieldMetadata},
+	event.TypeToolCallEnd:    {fieldCallID, fieldSubagentID, fieldMetadata},
+	event.TypeToolCallChunk:  {fieldCallID, {name: "toolCallName"}, fieldParentID, fieldSubagentID},
+	event.TypeToolCallResult: {fieldCallID, fieldMessageID, {name: "content"}, {name: "role", absent: `"tool"`}, fieldSubagentID, fieldMetadata},
 
-	event.TypeStateSnapshot:    {{name: "snapshot", null: true}, fieldLane},
-	event.TypeStateDelta:       {{name: "delta"}, fieldLane},
+	event.TypeStateSnapshot:    {{name: "snapshot", null: true}, fieldSubagentID},
+	event.TypeStateDelta:       {{name: "delta"}, fieldSubagentID},
 	event.TypeMessagesSnapshot: {{name: "messages"}, fieldMetadata},
-	event.TypeActivitySnapshot: {fieldMessageID, {name: "activityType"}, {name: "content"}, {name: "replace", absent: "true"}, fieldLane, fieldMetadata},
-	event.TypeActivityDelta:    {fieldMessageID, {name: "activityType"}, {name: "patch"}, fieldLane, fieldMetadata},
+	event.TypeActivitySnapshot: {fieldMessageID, {name: "activityType"}, {name: "content"}, {name: "replace", absent: "true"}, fieldSubagentID, fieldMetadata},
+	event.TypeActivityDelta:    {fieldMessageID, {name: "activityType"}, {name: "patch"}, fieldSubagentID, fieldMetadata},
 
-	event.TypeReasoningStart:          {fieldMessageID, fieldLane},
-	event.TypeReasoningEnd:            {fieldMessageID, fieldLane},
-	event.TypeReasoningMessageStart:   {fieldMessageID, {name: "role", absent: `"reasoning"`}, fieldLane, fieldMetadata},
-	event.TypeReasoningMessageEnd:     {fieldMessageID, fieldLane, fieldMetadata},
-	event.TypeReasoningMessageChunk:   {fieldMessageID, fieldLane},
-	event.TypeReasoningEncryptedValue: {{name: "subtype"}, {name: "entityId", id: true}, {name: "encryptedValue"}, fieldLane},
+	event.TypeReasoningStart:          {fieldMessageID, fieldSubagentID},
+	event.TypeReasoningEnd:            {fieldMessageID, fieldSubagentID},
+	event.TypeReasoningMessageStart:   {fieldMessageID, {name: "role", absent: `"reasoning"`}, fieldSubagentID, fieldMetadata},
+	event.TypeReasoningMessageEnd:     {fieldMessageID, fieldSubagentID, fieldMetadata},
+	event.TypeReasoningMessageChunk:   {fieldMessageID, fieldSubagentID},
+	event.TypeReasoningEncryptedValue: {{name: "subtype"}, {name: "entityId", id: true}, {name: "encryptedValue"}, fieldSubagentID},
 
-	event.TypeRaw:    {{name: "event", null: true}, {name: "source"}, fieldLane},
-	event.TypeCustom: {{name: "name"}, {name: "value", null: true}, fieldLane},
+	event.TypeRaw:    {{name: "event", null: true}, {name: "source"}, fieldSubagentID},
+	event.TypeCustom: {{name: "name"}, {name: "value", null: true}, fieldSubagentID},
 
 	event.TypeSubagentStarted: {
-		fieldLane, {name: "name"}, {name: "description"}, {name: "parentSubagentRunId", id: true},
+		fieldSubagentID, {name: "name"}, {name: "description"}, {name: "parentSubagentRunId", id: true},
 		{name: "parentToolCallId", id: true}, fieldParentID,
 	},
-	event.TypeSubagentFinished: {fieldLane, {name: "result"}, {name: "outcome", absent: `{"type":"success"}`}},
-	event.TypeSubagentError:    {fieldLane, {name: "message"}, {name: "code"}},
+	event.TypeSubagentFinished: {fieldSubagentID, {name: "result"}, {name: "outcome", absent: `{"type":"success"}`}},
+	event.TypeSubagentError:    {fieldSubagentID, {name: "message"}, {name: "code"}},
 
 	event.TypeThinkingStart:            {{name: "title"}},
 	event.TypeThinkingEnd:              {},
@@ -76,13 +76,13 @@ var compared = map[event.Type][]comparedField{
 	event.TypeThinkingTextMessageEnd:   {},
 }
 
-// Fields that many types have. fieldLane names the subagent from which an event comes.
+// Fields that many types have. fieldSubagentID names the subagent from which an event comes.
 var (
-	fieldMessageID = comparedField{name: "messageId", id: true}
-	fieldCallID    = comparedField{name: "toolCallId", id: true}
-	fieldParentID  = comparedField{name: "parentMessageId", id: true}
-	fieldLane      = comparedField{name: "subagentRunId", id: true}
-	fieldMetadata  = comparedField{name: "metadata"}
+	fieldMessageID  = comparedField{name: "messageId", id: true}
+	fieldCallID     = comparedField{name: "toolCallId", id: true}
+	fieldParentID   = comparedField{name: "parentMessageId", id: true}
+	fieldSubagentID = comparedField{name: "subagentRunId", id: true}
+	fieldMetadata   = comparedField{name: "metadata"}
 )
 
 // ignoredAnywhere reports whether a field is ignored in types that have no entry in the table.

@@ -18,7 +18,7 @@ import (
 // units returns the normal form of the text in the body of a JSON string, which must be valid. The result can alias
 // body.
 func units(body []byte) []byte {
-	if !rewritten(body) {
+	if !needsNormalizing(body) {
 		return body
 	}
 	out := make([]byte, 0, len(body)+len(body)/2)
@@ -39,9 +39,9 @@ func units(body []byte) []byte {
 	return out
 }
 
-// rewritten reports whether the normal form of body can differ from body: it has an escape, or a byte from 0xf0 on, which
+// needsNormalizing reports whether the normal form of body can differ from body: it has an escape, or a byte from 0xf0 on, which
 // begins a character outside the BMP.
-func rewritten(body []byte) bool {
+func needsNormalizing(body []byte) bool {
 	if bytes.IndexByte(body, '\\') >= 0 {
 		return true
 	}

@@ -72,7 +72,7 @@ func (g *Gate) Unblocks(r Run) bool {
 		g.allWait = make(map[event.AgentName]bool)
 	}
 	if _, known := g.allWait[r.Agent]; !known {
-		g.allWait[r.Agent] = g.count.waits.inAll(g.count.of(r.Agent).leaves)
+		g.allWait[r.Agent] = g.count.waits.allCanBeWaiting(g.count.of(r.Agent).leaves)
 	}
 	return g.allWait[r.Agent]
 }

@@ -89,13 +89,15 @@ type agent struct {
 // family counts the runs of one agent in a thread, and in the threads that descend from it.
 type family struct{ onHosts, onHostsBelow, readyBelow int }
 
-// without returns the thread's runs on hosts. If descendants is not 0, one of these runs is taken to wait for them, and does not
+// withoutWaitingCaller returns the thread's runs on hosts. If descendants is not 0, one of these runs is taken to wait for them, and does not
 // count.
-func (f family) without(descendants int) int { return f.onHosts - min(1, f.onHosts, descendants) }
+func (f family) withoutWaitingCaller(descendants int) int {
+	return f.onHosts - min(1, f.onHosts, descendants)
+}
 
 // used is what the thread adds to its agent's slots in use. working is what it adds to [Count.Working].
-func (f family) used() int    { return f.without(f.onHostsBelow) }
-func (f family) working() int { return f.without(f.onHostsBelow + f.readyBelow) }
+func (f family) used() int    { return f.withoutWaitingCaller(f.onHostsBelow) }
+func (f family) working() int { return f.withoutWaitingCaller(f.onHostsBelow + f.readyBelow) }
 
 // Move records that the state of a run has changed.
 func (c *Count) Move(r Run, from, to State) {

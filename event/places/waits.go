@@ -62,8 +62,8 @@ func (w *waits) blocked(key event.LimitKey) bool {
 	return false
 }
 
-// inAll reports whether each of these threads has a reason for its run to wait.
-func (w *waits) inAll(threads map[event.ThreadID]struct{}) bool {
+// allCanBeWaiting reports whether each of these threads has a reason for its run to wait.
+func (w *waits) allCanBeWaiting(threads map[event.ThreadID]struct{}) bool {
 	for thread := range threads {
 		if w.threads[thread] == 0 {
 			return false

@@ -33,7 +33,7 @@ func encodeDispatch(e *Encoder, d *event.Dispatch) {
 	e.Uvarint(uint64(d.Limit.Max))
 	e.Varint(int64(d.StartAt))
 	e.Varint(int64(d.Await.Until))
-	e.Byte(awaitedTurn(d.Await))
+	e.Byte(awaitedCode(d.Await))
 	e.Flag(d.Await.Calls)
 	e.Byte(byte(d.Place))
 	e.Text(string(d.TakenBy))
@@ -80,8 +80,8 @@ const (
 	awaitsRetry   = 2 // only clusters of event.LevelEndings have it
 )
 
-// awaitedTurn returns the stored number for what a run awaits from another run of its thread, or 0 for nothing.
-func awaitedTurn(a event.Await) byte {
+// awaitedCode returns the stored number for what a run awaits from another run of its thread, or 0 for nothing.
+func awaitedCode(a event.Await) byte {
 	switch {
 	case a.Retry:
 		return awaitsRetry

@@ -49,7 +49,7 @@ func exportTxn(ctx context.Context, txn *badger.Txn, w io.Writer, read BlockRead
 		return err
 	}
 	x := exporter{ctx: ctx, out: out, read: read}
-	if err = x.all(txn); err == nil {
+	if err = x.writeAll(txn); err == nil {
 		err = out.trailer()
 	}
 	return errors.Join(err, out.z.Close())
@@ -64,31 +64,31 @@ type exporter struct {
 	read      BlockReader // nil: the export has pointers
 }
 
-// all writes the whole content of the export.
-func (x *exporter) all(txn *badger.Txn) (err error) {
+// writeAll writes the whole content of the export.
+func (x *exporter) writeAll(txn *badger.Txn) (err error) {
 	x.leftovers = newLeftovers(txn)
 	defer x.leftovers.close()
 	if x.filter, err = newArchiveFilter(txn, x.read != nil); err != nil {
 		return err
 	}
 	if x.read != nil { // first, so that a backup fails early if the bucket does not work
-		if err := x.archived(txn); err != nil {
+		if err := x.writeArchivedRuns(txn); err != nil {
 			return err
 		}
 	}
 	for _, prefix := range replicated {
-		if err := x.prefix(txn, prefix); err != nil {
+		if err := x.writeKeysOfKind(txn, prefix); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// prefix writes the keys of one kind.
+// writeKeysOfKind writes the keys of one kind.
 //
 // A run's records are stored in segments. After its end, each node merges them into larger ones under [KeyMerged], and removes the
 // old ones. So for a run whose merge is marked as complete, the export has the merged segments, under the keys of ordinary ones.
-func (x *exporter) prefix(txn *badger.Txn, kind byte) error {
+func (x *exporter) writeKeysOfKind(txn *badger.Txn, kind byte) error {
 	mergeMarks := badgerdb.NewCursor(txn, KeyMerged)
 	defer mergeMarks.Close()
 	opt := badger.DefaultIteratorOptions
@@ -104,36 +104,36 @@ func (x *exporter) prefix(txn *badger.Txn, kind byte) error {
 			_, omitted, err = mergeMarks.LookUp(LogKey(KeyMerged, LogOfKey(key)))
 		}
 		if !omitted && err == nil {
-			err = x.item(txn, it.Item())
+			err = x.writeItem(txn, it.Item())
 		}
 		if err = cmp.Or(err, x.ctx.Err()); err != nil {
 			return err
 		}
 	}
 	if kind == KeySegment {
-		return x.merged(txn)
+		return x.writeMergedSegments(txn)
 	}
 	return nil
 }
 
-// item writes a pair, unless it is a leftover.
-func (x *exporter) item(txn *badger.Txn, item *badger.Item) error {
-	sealed, err := badgerdb.Sealed(txn, item)
+// writeItem writes a pair, unless it is a leftover.
+func (x *exporter) writeItem(txn *badger.Txn, writeItem *badger.Item) error {
+	sealed, err := badgerdb.Sealed(txn, writeItem)
 	if err != nil {
 		return err
 	}
-	value, err := badgerdb.Unseal(item.Key(), sealed)
+	value, err := badgerdb.Unseal(writeItem.Key(), sealed)
 	if err != nil {
 		return err
 	}
-	if leftover, err := x.leftovers.has(item.Key(), value); leftover || err != nil {
+	if leftover, err := x.leftovers.has(writeItem.Key(), value); leftover || err != nil {
 		return err
 	}
-	return x.out.pair(item.Key(), sealed)
+	return x.out.pair(writeItem.Key(), sealed)
 }
 
-// merged writes merged segments under [KeySegment], sealed for that key.
-func (x *exporter) merged(txn *badger.Txn) error {
+// writeMergedSegments writes merged segments under [KeySegment], sealed for that key.
+func (x *exporter) writeMergedSegments(txn *badger.Txn) error {
 	// A run's mark sorts directly before its merged segments. So their merge is complete if the last mark seen is of their run.
 	var lastMark []byte
 	return badgerdb.Scan(txn, []byte{KeyMerged}, func(key, value []byte) error {

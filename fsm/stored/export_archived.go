@@ -83,9 +83,9 @@ type blockStart struct {
 	first event.Offset
 }
 
-// archived completes an export with events. Instead of pointers and packs, it writes the segments of the runs that are only in
+// writeArchivedRuns completes an export with events. Instead of pointers and packs, it writes the segments of the runs that are only in
 // the bucket, and then the archive's settings without any packs.
-func (x *exporter) archived(txn *badger.Txn) error {
+func (x *exporter) writeArchivedRuns(txn *badger.Txn) error {
 	// The archive was never set, so it has no stored state.
 	if x.filter.archive.SetAt == 0 {
 		return nil

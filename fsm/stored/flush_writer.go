@@ -114,7 +114,7 @@ func (w *Writer) Overlay(o *Overlay) {
 	w.threads(o)
 	w.archive(o)
 	w.deletedRuns(o) // last: a run may have been made and deleted within the overlay
-	w.forgotten(o)
+	w.writeForgotten(o)
 	w.Put(MetaKey, o.Meta.Encode())
 }
 

@@ -141,8 +141,8 @@ func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays 
 	return err
 }
 
-// forgotten removes forgotten keys. It also marks each forgotten run, so that package upkeep later removes its deleted head.
-func (w *Writer) forgotten(o *Overlay) {
+// writeForgotten removes forgotten keys. It also marks each forgotten run, so that package upkeep later removes its deleted head.
+func (w *Writer) writeForgotten(o *Overlay) {
 	for key := range o.removed {
 		w.del([]byte(key))
 	}

@@ -23,9 +23,9 @@ import (
 //
 // An index describes the keys of one view, and never changes. The first one is built when the state is opened.
 type NameIndex struct {
-	pages *namePages
-	roots [len(nameKinds)]pageRef // zero without keys
-	keys  uint32                  // the maximum number of keys in a range
+	pages        *namePages
+	roots        [len(nameKinds)]pageRef // zero without keys
+	maxRangeKeys uint32                  // the maximum number of keys in a range
 }
 
 // nameLimits has the approximate number of ranges that an index keeps in memory, and the maximum number of keys in a range.
@@ -39,7 +39,7 @@ var nameKinds = [...]byte{keyThreadHead, KeyName}
 
 // newNameIndex returns the index of a state without names. dir is for the temporary file.
 func newNameIndex(dir string, limits nameLimits) NameIndex {
-	return NameIndex{pages: &namePages{dir: dir, inMemory: limits.ranges / uint32(namePageBytes/nameRangeBytes)}, keys: limits.keys}
+	return NameIndex{pages: &namePages{dir: dir, inMemory: limits.ranges / uint32(namePageBytes/nameRangeBytes)}, maxRangeKeys: limits.keys}
 }
 
 var errOnDisk = errors.New("the page is not in memory")

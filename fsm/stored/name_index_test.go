@@ -88,8 +88,8 @@ func (x *indexedNames) check(t failer, id string) {
 		if _, found, err := x.lookUp(x.txn, key); err != nil || found != x.ids[id] {
 			t.Fatalf("%q: found is %v; %v", key, found, err)
 		}
-		if r, _, _ := x.rangeOf(key, true); r.added > x.keys {
-			t.Fatalf("a range has %d keys, at most %d are allowed", r.added, x.keys)
+		if r, _, _ := x.rangeOf(key, true); r.added > x.maxRangeKeys {
+			t.Fatalf("a range has %d keys, at most %d are allowed", r.added, x.maxRangeKeys)
 		}
 	}
 }

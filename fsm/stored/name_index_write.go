@@ -26,7 +26,7 @@ func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 	for i, kind := range nameKinds {
 		// divide reads the keys of this kind and groups them into ranges, which begin half full. The first function gets each
 		// key, and the second each finished range. After its first byte, a key has a run's id or a thread's fingerprint.
-		boundsOfKind(kind).divide(txn, x.keys/2, func(key []byte) {
+		boundsOfKind(kind).divide(txn, x.maxRangeKeys/2, func(key []byte) {
 			if kind == KeyName {
 				runs.add(FingerprintOf(string(key[1:])))
 			} else {
@@ -49,7 +49,7 @@ func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 // From then on, lookups in x can fail, but give no wrong result.
 func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 	x.pages.recycle()
-	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, keys: x.keys}
+	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, keys: x.maxRangeKeys}
 	for key, by := range o.nameChanges {
 		if by != 0 {
 			u.changes = append(u.changes, nameChange{[]byte(key), by > 0})

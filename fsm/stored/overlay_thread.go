@@ -68,7 +68,7 @@ func (w *Writer) threads(o *Overlay) {
 		if t.Live > 0 {
 			w.Put(ActivityKey(t.Activity, fp), []byte(id))
 		}
-		w.threadID(o, id, t) // updates the index of thread ids
+		w.updateThreadIDIndex(o, id, t) // updates the index of thread ids
 		if t.Metadata != t.WasMetadata {
 			w.relabel(keyThreadLabel, fp, []byte(id), labelSource{metadata: []byte(t.WasMetadata)}, labelSource{metadata: []byte(t.Metadata)})
 		}

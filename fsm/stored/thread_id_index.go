@@ -24,8 +24,8 @@ import (
 // threadIDsMark is the key that says up to which thread the index is complete.
 var threadIDsMark = []byte{KeyThreadID}
 
-// threadID enters a new thread into the index, or removes a thread without runs.
-func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
+// updateThreadIDIndex enters a new thread into the index, or removes a thread without runs.
+func (w *Writer) updateThreadIDIndex(o *Overlay, id event.ThreadID, t *ThreadChange) {
 	// The overlay o has the changes that this flush writes. t.Live is the number of the thread's runs, and t.Was is 0 if it had
 	// none before o. named says that o writes or removes the name that equals the thread's id. An empty entry removes the name,
 	// because the id of a deleted run was forgotten.
@@ -63,7 +63,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 			}
 			t, err := decodeThread(value)
 			if err == nil && t.Live > 0 {
-				err = w.threadWithoutRun(txn, t.ID)
+				err = w.indexThreadUnlessNamed(txn, t.ID)
 			}
 			return seen < most, err
 		})
@@ -81,8 +81,8 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 	return true, err
 }
 
-// threadWithoutRun enters a thread into the index, unless it has the id of a run.
-func (w *Writer) threadWithoutRun(txn *badger.Txn, id event.ThreadID) error {
+// indexThreadUnlessNamed enters a thread into the index, unless it has the id of a run.
+func (w *Writer) indexThreadUnlessNamed(txn *badger.Txn, id event.ThreadID) error {
 	_, err := txn.Get(NameKey(event.RunID(id)))
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		w.Put(threadIDKey(id), nil)

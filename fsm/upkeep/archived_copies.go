@@ -14,8 +14,8 @@ import (
 // An archived run is in a pack, which is an object in the archive, and the state has a pointer to it. A node still keeps its own
 // copy of the run's events for some time. This file removes those copies, after which reads go to the archive.
 
-// droppedRuns is how many runs one step of dropping checks. A flush can wait for the step.
-const droppedRuns = 256
+// runsPerDropStep is how many runs one step of dropping checks. A flush can wait for the step.
+const runsPerDropStep = 256
 
 // copyKinds are the first bytes of those keys of a run that its pack replaces, in the order of their removal. The order matters.
 // [stored.HasCopy] looks only for a run's first key of the kinds KeySegment and KeyMerged. That key is removed before the rest of
@@ -29,7 +29,7 @@ func (c *Chores) DropCopies(pack event.PackID, runs []stored.StreamID) (done int
 	err = batch.store.View(func(txn *badger.Txn) error {
 		finder := newCopyFinder(txn)
 		defer finder.close()
-		for ; done < min(len(runs), droppedRuns); done++ {
+		for ; done < min(len(runs), runsPerDropStep); done++ {
 			if err := finder.add(&batch, pack, runs[done]); err != nil || batch.full() {
 				return err // if the batch is full, the run can have more keys
 			}

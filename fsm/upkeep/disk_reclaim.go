@@ -44,10 +44,10 @@ const (
 	reclaimShare = 10
 	// The reclaimer starts when nothing was removed for reclaimQuiet, or after removals have continued for reclaimRest.
 	// There is at least reclaimRest between two starts. All nodes purge at the same time. So each node adds a random
-	// delay of up to reclaimApart, and their disks are rarely all busy at once.
-	reclaimQuiet = 5 * time.Second
-	reclaimRest  = time.Minute
-	reclaimApart = 30 * time.Second
+	// delay of up to reclaimJitter, and their disks are rarely all busy at once.
+	reclaimQuiet  = 5 * time.Second
+	reclaimRest   = time.Minute
+	reclaimJitter = 30 * time.Second
 
 	// collectEvery is how often the node looks for files of the value log of which half is unused. Such files arise when the
 	// small segments in which a run's records were stored are merged into larger ones.
@@ -59,7 +59,7 @@ func (r *reclaimer) recordRemoval(bytes int64) {
 	r.last = time.Now()
 	if r.removed == 0 {
 		r.first = r.last
-		if apart := r.last.Add(rand.N(reclaimApart)); apart.After(r.earliest) {
+		if apart := r.last.Add(rand.N(reclaimJitter)); apart.After(r.earliest) {
 			r.earliest = apart
 		}
 	}

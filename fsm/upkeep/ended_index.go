@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// indexedHeads is how many heads one step of building an index reads. A head is the stored state of a run.
-const indexedHeads = 1000
+// headsPerIndexStep is how many heads one step of building an index reads. A head is the stored state of a run.
+const headsPerIndexStep = 1000
 
 // IndexEnded does one step of building the index of ended runs, in which retention looks for runs to purge. That is necessary
 // for a state from before the index existed, and after a restore. Runs that end in the meantime are added by their flush.
@@ -44,7 +44,7 @@ func (c *Chores) IndexEnded() (bool, error) {
 			from = append(from[:0], key...)
 			seen++
 			if stored.IsDeleted(value) {
-				return seen < indexedHeads, nil
+				return seen < headsPerIndexStep, nil
 			}
 			h, err := stored.DecodeHead(value)
 			if err != nil {
@@ -57,7 +57,7 @@ func (c *Chores) IndexEnded() (bool, error) {
 					c.unmerged.added = true // tells MergeEnded that its list has grown
 				}
 			}
-			return seen < indexedHeads, w.Err
+			return seen < headsPerIndexStep, w.Err
 		})
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ func (c *Chores) IndexEnded() (bool, error) {
 		// The mark has a flag and a key. The index is complete if the heads ended before this step's limit. Otherwise the next
 		// step begins at the key, which is directly after the last head that was read.
 		mark := stored.Encoder{}
-		mark.Flag(seen < indexedHeads)
+		mark.Flag(seen < headsPerIndexStep)
 		mark.Raw(append(from, 0))
 		w.Put(stored.EndedMark, mark.B)
 		return w.Err

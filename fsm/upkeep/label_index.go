@@ -8,6 +8,6 @@ func (c *Chores) IndexLabels() (did bool, err error) {
 	if c.labelled || c.Flushed() == 0 || c.Level() < event.LevelRetries {
 		return false, nil
 	}
-	c.labelled, err = c.Store.IndexLabels(indexedHeads)
+	c.labelled, err = c.Store.IndexLabels(headsPerIndexStep)
 	return true, err
 }

@@ -5,7 +5,7 @@ func (c *Chores) IndexThreads() (bool, error) {
 	if c.Flushed() == 0 {
 		return false, nil
 	}
-	return c.Store.IndexThreads(indexedHeads)
+	return c.Store.IndexThreads(headsPerIndexStep)
 }
 
 // indexRootThreads continues to build the index of root threads, if it is not complete. A root thread is one whose newest run
@@ -14,5 +14,5 @@ func (c *Chores) indexRootThreads() (bool, error) {
 	if c.Flushed() == 0 {
 		return false, nil
 	}
-	return c.Store.IndexRootThreads(indexedHeads)
+	return c.Store.IndexRootThreads(headsPerIndexStep)
 }

@@ -46,11 +46,11 @@ type EndedIndex struct {
 type Chores struct {
 	Host
 
-	loaded   bool         // the node is under load: the last tick had something to flush
-	labelled bool         // the index of labels is complete
-	swept    event.Offset // the change feed is trimmed up to this offset
-	idleAt   uint64       // flushed index at which a search found nothing to do
-	until    time.Time    // when a sweep stops starting new logs; zero: no limit
+	underLoad bool         // the node is under load: the last tick had something to flush
+	labelled  bool         // the index of labels is complete
+	swept     event.Offset // the change feed is trimmed up to this offset
+	idleAt    uint64       // flushed index at which a search found nothing to do
+	until     time.Time    // when a sweep stops starting new logs; zero: no limit
 
 	// The to-do lists:
 	//   - doomed: deleted runs.
@@ -80,12 +80,12 @@ func (c *Chores) Owed() (int64, error) {
 }
 
 // NoteLoad records that changes wait for a later flush.
-func (c *Chores) NoteLoad() { c.loaded = true }
+func (c *Chores) NoteLoad() { c.underLoad = true }
 
 // NoteFlushed gets the overlay that a flush has written, or nil if there was nothing to flush. For each deleted, forgotten or
 // ended log, a flush writes a mark into a backlog. NoteFlushed tells those backlogs that they must search again.
 func (c *Chores) NoteFlushed(o *stored.Overlay) {
-	if c.loaded = o != nil; !c.loaded {
+	if c.underLoad = o != nil; !c.underLoad {
 		return
 	}
 	// Doomed are the newly deleted runs. Swept are deleted runs that no fork reads any more.
@@ -113,7 +113,7 @@ const (
 // since.
 func (c *Chores) Work() (worked bool) {
 	share := c.Every / idleShare
-	if c.loaded {
+	if c.underLoad {
 		share = c.Every / loadedShare
 	}
 	// Only a flush brings new work. So the tasks are skipped if they found nothing to do at this flushed index.

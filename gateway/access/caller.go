@@ -31,11 +31,11 @@ type Caller struct {
 	Node    string
 	Expires time.Time // zero: never
 
-	root      bool        // the key is a root key: it is in the node's own files, and may do everything
-	created   bool        // the key was created by a key that is no root key
-	woken     bool        // the credential is a wake token, which a subscription to streams sends to its consumer
-	generated event.RunID // the id that the node has chosen for the request's new run: see Generated
-	fixed     fixedValues // the values that the grants prescribe for the request's new run: see FixRun
+	root         bool        // the key is a root key: it is in the node's own files, and may do everything
+	created      bool        // the key was created by a key that is no root key
+	hasWakeToken bool        // the credential is a wake token, which a subscription to streams sends to its consumer
+	generated    event.RunID // the id that the node has chosen for the request's new run: see Generated
+	fixed        fixedValues // the values that the grants prescribe for the request's new run: see FixRun
 	// permissions has the grants of the ticket, of its key and of the key's creator. Each set must allow a request.
 	permissions []permission
 	checker     *Checker

@@ -78,7 +78,7 @@ type Checker struct {
 	now       func() time.Time
 	verified  simplelru.LRUCache[[sha256.Size]byte, *credential] // by the hash of the credential's text
 	lookups   *lookups                                           // requests to the leader for the last change of a key
-	requests  openRequests                                       // the running requests, which must end with their credentials
+	requests  runningRequests                                    // the running requests, which must end with their credentials
 	streams   openStreams
 	audit     audit
 	open      *prometheus.CounterVec // requests that were served only because of Config.Transition

@@ -141,7 +141,7 @@ func (c *Caller) control(cmd event.Command) (event.Command, error) {
 		return cmd, c.ID(event.MayWrite, string(cmd.ID))
 	case *event.AckWake:
 		// Only the consumer with the wake's token may acknowledge it. Anybody else gets the error below.
-		if c.woken {
+		if c.hasWakeToken {
 			return cmd, nil
 		}
 	case event.SetRetention, event.SetAgent, event.PauseAgents:

@@ -25,9 +25,9 @@ type Asker func(ctx context.Context, thread event.ThreadID, interruptID string) 
 
 // fixedValues has the values of a new run after the caller's grants were applied to its request.
 type fixedValues struct {
-	run    event.RunID     // the run to which the values were applied
-	values event.FixedRuns // what the request has chosen, together with what the grants fix
-	given  event.FixedRuns // only what the grants fix, without onBusy
+	run        event.RunID     // the run to which the values were applied
+	values     event.FixedRuns // what the request has chosen, together with what the grants fix
+	fromGrants event.FixedRuns // only what the grants fix, without onBusy
 	// Choosing a limit needs special rights, which checkQueueing checks for each permission from the index limitFrom on. It is 0 if
 	// the request has chosen the limit. If the ticket (permission 0) has fixed it, it is 1: the frontend has chosen nothing, so
 	// only the key and its creator need these rights.
@@ -182,7 +182,7 @@ func choose(choices [][]*event.FixedRuns, permission int, f fixedValues) (_ fixe
 // with returns f with the values of one more grant, or an error if they conflict.
 func (f fixedValues) with(grant *event.FixedRuns) (_ fixedValues, err error) {
 	if f.values, err = joinValues(f.values, grant); err == nil {
-		f.given, err = joinValues(f.given, &event.FixedRuns{Agent: grant.Agent, Limit: grant.Limit, Priority: grant.Priority, Metadata: grant.Metadata})
+		f.fromGrants, err = joinValues(f.fromGrants, &event.FixedRuns{Agent: grant.Agent, Limit: grant.Limit, Priority: grant.Priority, Metadata: grant.Metadata})
 	}
 	return f, err
 }
@@ -256,17 +256,17 @@ func clearInherited(cmd *event.CreateRun, interrupted *event.Run) {
 // inherit lets a resuming run keep the values of the interrupted run, instead of those of the grants. Apply adds that
 // run's agent, limit and priority.
 func (f *fixedValues) inherit(interrupted *event.Run) {
-	if f.given.Agent != nil {
+	if f.fromGrants.Agent != nil {
 		f.values.Agent = nil
 	}
-	if f.given.Limit != nil {
+	if f.fromGrants.Limit != nil {
 		f.values.Limit = nil
 	}
-	if f.given.Priority != "" {
+	if f.fromGrants.Priority != "" {
 		f.values.Priority = ""
 	}
 	if interrupted != nil {
-		f.values.Metadata = keepMetadata(f.values.Metadata, f.given.Metadata, interrupted.Metadata)
+		f.values.Metadata = keepMetadata(f.values.Metadata, f.fromGrants.Metadata, interrupted.Metadata)
 	}
 }
 

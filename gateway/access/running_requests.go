@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// openRequests is a linked list of the running requests that have a credential. A [session] is one such request. Each must end
+// runningRequests is a linked list of the running requests that have a credential. A [session] is one such request. Each must end
 // when its credential expires or is revoked. One timer checks all of them, because most requests finish before it fires.
-type openRequests struct {
+type runningRequests struct {
 	mu    sync.Mutex
 	first *session
 	armed bool // the timer runs
 }
 
-func (r *openRequests) add(s *session) {
+func (r *runningRequests) add(s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.next = r.first; s.next != nil {
@@ -26,7 +26,7 @@ func (r *openRequests) add(s *session) {
 	}
 }
 
-func (r *openRequests) remove(s *session) {
+func (r *runningRequests) remove(s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.next != nil {
@@ -41,7 +41,7 @@ func (r *openRequests) remove(s *session) {
 }
 
 // check ends the requests whose credentials are no longer valid.
-func (r *openRequests) check() {
+func (r *runningRequests) check() {
 	r.mu.Lock()
 	var open []*session
 	for s := r.first; s != nil; s = s.next {

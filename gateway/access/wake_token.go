@@ -50,7 +50,7 @@ func WokenFor(c *gin.Context, sponsor Sponsor) error {
 	if s == nil {
 		return nil
 	}
-	who := &Caller{Key: sponsor.Key, woken: true, checker: s.checker}
+	who := &Caller{Key: sponsor.Key, hasWakeToken: true, checker: s.checker}
 	// The token names no key, for example because a root key has created the subscription. No credential can end it.
 	if sponsor.Key == "" {
 		s.caller, s.identified = who, true

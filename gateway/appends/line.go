@@ -18,9 +18,9 @@ import (
 // line is one append in the NDJSON body of POST /v1/append. Each line gets one line in the response.
 type line struct {
 	event.Append
-	name []byte // identifies the line in its response: `"id":"a"`, or `"line":3` for a line without an id
-	size int    // the length of the line as it was sent
-	free func() // releases the buffer into which a long line was read; nil for other lines
+	idField []byte // identifies the line in its response: `"id":"a"`, or `"line":3` for a line without an id
+	size    int    // the length of the line as it was sent
+	free    func() // releases the buffer into which a long line was read; nil for other lines
 
 	// The node stops reading a request while too many bytes of its lines wait for their results (maxWaitingBytes). One long line
 	// could reach that limit alone. So it counts only with a fraction of its size, if it gets room in the node's budget
@@ -76,7 +76,7 @@ func cutEvents(text []byte) (rest, events []byte) {
 
 // parseFields returns a line without its events, and a copy of their JSON.
 func parseFields(text []byte, number int) (*line, []byte, error) {
-	l := &line{name: strconv.AppendInt([]byte(`"line":`), int64(number), 10), size: len(text)}
+	l := &line{idField: strconv.AppendInt([]byte(`"line":`), int64(number), 10), size: len(text)}
 	o, err := request.ParseObject(text)
 	if errors.Is(err, request.ErrNoObject) || errors.Is(err, request.ErrNoJSON) {
 		err = response.Invalid("body", "", "must have one complete JSON object on each line, and this line is none")
@@ -88,7 +88,7 @@ func parseFields(text []byte, number int) (*line, []byte, error) {
 		if id.Type != gjson.String && id.Type != gjson.Number || len(id.Raw) > maxNameBytes {
 			o.Fail("id", "must be a string or a number, at most "+strconv.Itoa(maxNameBytes)+" bytes long")
 		} else {
-			l.name = append([]byte(`"id":`), id.Raw...)
+			l.idField = append([]byte(`"id":`), id.Raw...)
 		}
 	}
 	o.Only(lineFields)
@@ -120,14 +120,14 @@ func producerOf(o *request.Object) *event.Producer {
 
 // appendProblem appends the response to a line that was not written.
 func (l *line) appendProblem(dst []byte, p *response.Problem) []byte {
-	dst = append(append(dst, '{'), l.name...)
+	dst = append(append(dst, '{'), l.idField...)
 	dst = p.AppendJSON(append(dst, `,"problem":`...))
 	return append(dst, "}\n"...)
 }
 
 // appendResult appends the response to a line that was written.
 func (l *line) appendResult(dst []byte, r *event.Result, expiresInMs int64) []byte {
-	dst = append(append(dst, '{'), l.name...)
+	dst = append(append(dst, '{'), l.idField...)
 	dst = appendResultFields(append(dst, ','), &r.Appended, expiresInMs)
 	dst = replica.AppendToken(append(dst, `,"token":"`...), r.Index)
 	return append(dst, "\"}\n"...)

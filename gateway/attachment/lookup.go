@@ -19,7 +19,7 @@ import (
 
 const (
 	// A search reads no further event once the found attachments have this size.
-	foundBytes = 32 << 20
+	maxFoundBytes = 32 << 20
 	// A node caches this many positions of attachments, and this many runs. Together they take about 10 MB.
 	cacheEntries = 1 << 15
 	// The limits of one read.
@@ -82,7 +82,7 @@ type search struct {
 	bytes  int // that were found
 }
 
-func (s *search) over() bool { return len(s.wanted) == 0 || s.bytes >= foundBytes }
+func (s *search) over() bool { return len(s.wanted) == 0 || s.bytes >= maxFoundBytes }
 
 func (s *search) keyOf(digest string) uint64 {
 	return maphash.Comparable(s.finder.seed, [2]string{string(s.thread), digest})

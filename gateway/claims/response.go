@@ -22,8 +22,8 @@ import (
 // requests. But the leases are already running, so the beginnings have these limits. If a run's beginning is left out, its
 // host reads it with further requests.
 const (
-	beginningsBytes = 8 << 20
-	beginningsShare = 10 // reading them takes at most a tenth of the lease time
+	beginningsBytes       = 8 << 20
+	beginningsTimeDivisor = 10 // reading them takes at most a tenth of the lease time
 )
 
 // maxRunIDs limits the runs of a branch that a response names. A thread can have very many runs without messages.
@@ -58,7 +58,7 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 	if len(runs) == 0 {
 		got.waited = 0 // WaitedMs is about leases, and there are none
 	}
-	ctx, cancel := context.WithTimeout(c.Request.Context(), time.Duration(leaseMs)*time.Millisecond/beginningsShare)
+	ctx, cancel := context.WithTimeout(c.Request.Context(), time.Duration(leaseMs)*time.Millisecond/beginningsTimeDivisor)
 	defer cancel()
 	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, got.index) == nil {
 		left := beginningsBytes

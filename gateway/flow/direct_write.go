@@ -70,12 +70,12 @@ func (d *Direct) Begin() {
 	if d.below != nil {
 		// Write must never wait, so the layer below TLS is told not to. But crypto/tls can be writing already: it also writes
 		// while it reads, to respond to a message of the peer, and then holds a lock that Write needs. SetNoWait waits for the
-		// end of such a write, so setLimit first gives it a deadline.
-		d.w.setLimit()
+		// end of such a write, so setDeadline first gives it a deadline.
+		d.w.setDeadline()
 		d.below.SetNoWait(true)
 	}
-	d.begun, d.w.limit = true, time.Time{}
-	_ = d.w.rc.SetWriteDeadline(d.w.limit) // a closed connection reports its error at the next write
+	d.begun, d.w.deadline = true, time.Time{}
+	_ = d.w.rc.SetWriteDeadline(d.w.deadline) // a closed connection reports its error at the next write
 }
 
 // Write writes as much of a chunk as the connection takes at once, and reports whether that was all. If not, Finish must
@@ -114,13 +114,13 @@ func (d *Direct) Finish() (err error) {
 		return nil
 	}
 	if d.below != nil {
-		d.w.setLimit()
+		d.w.setDeadline()
 		err = d.below.Flush()
 	}
 	if err == nil && len(d.rest) > 0 {
 		err = response.Write(d.conn, d.w.rc, d.rest, d.w.Live.flushTimeout)
 	}
-	d.w.limit = time.Time{} // forget the cached deadline, so that the Writer sets a new one
+	d.w.deadline = time.Time{} // forget the cached deadline, so that the Writer sets a new one
 	if err != nil {
 		return errors.Join(errReader, err)
 	}

@@ -153,10 +153,10 @@ type Writer struct {
 	// Filter changes whole events before they are sent, and leaves its argument as it is. It can be nil.
 	Filter func([]byte) []byte
 
-	Live  *Live
-	C     *gin.Context
-	rc    *http.ResponseController
-	limit time.Time // the write deadline that was set for the last small write
+	Live     *Live
+	C        *gin.Context
+	rc       *http.ResponseController
+	deadline time.Time // the write deadline that was set for the last small write
 }
 
 // errReader marks errors of writing to the reader.
@@ -174,11 +174,11 @@ func (w *Writer) send(b []byte) error {
 	switch {
 	// There is no data, so only the headers are sent.
 	case len(b) == 0:
-		w.setLimit()
+		w.setDeadline()
 		w.C.Writer.WriteHeaderNow()
 	// A small write can reuse the last deadline.
 	case len(b) <= smallWrite:
-		w.setLimit()
+		w.setDeadline()
 		if _, err := w.C.Writer.Write(b); err != nil {
 			return errors.Join(errReader, err)
 		}
@@ -187,7 +187,7 @@ func (w *Writer) send(b []byte) error {
 		if err := response.Write(w.C.Writer, w.rc, b, w.Live.flushTimeout); err != nil {
 			return errors.Join(errReader, err)
 		}
-		w.limit = time.Time{}
+		w.deadline = time.Time{}
 	}
 	if err := IgnoreUnsupported(w.rc.Flush()); err != nil {
 		return errors.Join(errReader, err)
@@ -198,13 +198,13 @@ func (w *Writer) send(b []byte) error {
 // smallWrite is the size up to which a write is nearly always one packet or a few.
 const smallWrite = 16 << 10
 
-// setLimit sets the write deadline before a small write. Setting a deadline costs as much as preparing the write. So the
+// setDeadline sets the write deadline before a small write. Setting a deadline costs as much as preparing the write. So the
 // next writes reuse it, and have up to a sixteenth less time.
-func (w *Writer) setLimit() {
+func (w *Writer) setDeadline() {
 	now := time.Now()
-	if within := w.Live.flushTimeout; w.limit.Sub(now) < within-within/16 {
-		w.limit = now.Add(within)
-		_ = w.rc.SetWriteDeadline(w.limit) // writers in tests have no deadlines
+	if within := w.Live.flushTimeout; w.deadline.Sub(now) < within-within/16 {
+		w.deadline = now.Add(within)
+		_ = w.rc.SetWriteDeadline(w.deadline) // writers in tests have no deadlines
 	}
 }
 

@@ -75,7 +75,7 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 	}()
 	// The reading code finds two hooks in its context. It calls detour before it waits for the archive, and reserve for large
 	// data.
-	b, err := build(memory.WithBudget(remotewait.With(ctx, a.detour), a.reserve))
+	b, err := build(memory.WithBudget(remotewait.With(ctx, a.moveToArchiveSlot), a.reserve))
 	if err == nil {
 		err = a.resize(ctx, share{bytes: int64(cap(b))})
 	}
@@ -115,8 +115,8 @@ func (a *reservation) leave() {
 	}
 }
 
-// detour is called before a read waits for the archive. It moves a small fold to the slots for such folds.
-func (a *reservation) detour(ctx context.Context) error {
+// moveToArchiveSlot is called before a read waits for the archive. It moves a small fold to the slots for such folds.
+func (a *reservation) moveToArchiveSlot(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.slot != a.folds.running {

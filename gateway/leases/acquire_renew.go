@@ -78,8 +78,8 @@ func (g acquirer) acquire(c *gin.Context, cmd event.Command, wait time.Duration,
 	return res, err
 }
 
-// heldFor adds the remaining lease time to a lease_held error, if this node knows it.
-func heldFor(err error, remaining func() (time.Duration, bool)) error {
+// withRemainingTime adds the remaining lease time to a lease_held error, if this node knows it.
+func withRemainingTime(err error, remaining func() (time.Duration, bool)) error {
 	var held *event.LeaseHeld
 	if !errors.As(err, &held) || errors.Is(err, raftlog.ErrOutcomeUnknown) {
 		return err

@@ -79,7 +79,7 @@ func (api *leaseAPI) acquireLease(c *gin.Context) error {
 	res, err := api.acquire(c, cmd, wait, watch, isFree)
 	if err != nil {
 		// If the lease is still held, the error also says for how long.
-		return heldFor(err, func() (time.Duration, bool) { return api.leases.LeaseRemaining(id) })
+		return withRemainingTime(err, func() (time.Duration, bool) { return api.leases.LeaseRemaining(id) })
 	}
 	// SkippedMs is only for tests that move the node's clock: see [Clock.Skipped].
 	granted := leaseResponse{Epoch: res.Run.Epoch, Tail: &res.Run.Tail, ExpiresInMs: cmd.LeaseMs, Open: res.Run.Open, SkippedMs: api.clock.Skipped(res.Run)}

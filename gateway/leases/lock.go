@@ -65,7 +65,7 @@ func (api *lockAPI) acquireLock(c *gin.Context) error {
 	res, err := api.acquire(c, cmd, wait, watch, free)
 	remaining := func() (time.Duration, bool) { return api.leases.LockRemaining(name) }
 	if err != nil {
-		return heldFor(err, remaining) // adds the remaining time to a lease_held error
+		return withRemainingTime(err, remaining) // adds the remaining time to a lease_held error
 	}
 	a := leaseResponse{Epoch: res.LockEpoch, ExpiresInMs: cmd.LeaseMs}
 	if left, ok := remaining(); ok {

@@ -106,8 +106,8 @@ type eventStream struct {
 
 	// The state between events. begun: the first event or the "[" of the array has come. array: the body is an array. after: an
 	// element of the array has ended, and no comma has followed yet. over: the array's "]" has come.
-	begun, array, after, over bool
-	mark                      int // how many bytes of a byte-order mark were skipped
+	begun, array, needsComma, arrayClosed bool
+	mark                                  int // how many bytes of a byte-order mark were skipped
 }
 
 // piece reads at least one event, and all others that it can read without waiting.
@@ -192,7 +192,7 @@ func (s *eventStream) read() error {
 		return request.BodyError(err)
 	case s.open > 0:
 		return s.invalid("the event is cut short")
-	case s.array && !s.over:
+	case s.array && !s.arrayClosed:
 		return s.invalid("the array ends without ]")
 	}
 	return io.EOF
@@ -213,7 +213,7 @@ func (s *eventStream) scan() ([]byte, error) {
 			if s.inside(c) {
 				raw := s.buf[s.start : s.at+1]
 				s.at++
-				s.start, s.after = s.at, s.array
+				s.start, s.needsComma = s.at, s.array
 				return raw, nil
 			}
 			continue
@@ -266,20 +266,20 @@ func (s *eventStream) between(c byte) error {
 	space := c == ' ' || c == '\t' || c == '\n' || c == '\r'
 	switch {
 	case space:
-	case s.over:
+	case s.arrayClosed:
 		return s.invalid("something follows the array")
 	// An event begins. In an array, a comma must have come since the last one.
-	case c == '{' && !s.after:
+	case c == '{' && !s.needsComma:
 		s.begun, s.open, s.start = true, 1, s.at
 		return nil
 	// The body is an array.
 	case c == '[' && !s.begun:
 		s.begun, s.array = true, true
-	case s.array && c == ',' && s.after:
-		s.after = false
+	case s.array && c == ',' && s.needsComma:
+		s.needsComma = false
 	// The array ends, after an element or as an empty one. A trailing comma is an error.
-	case s.array && c == ']' && (s.after || s.index == 0):
-		s.over = true
+	case s.array && c == ']' && (s.needsComma || s.index == 0):
+		s.arrayClosed = true
 	default:
 		return s.invalid("the event is not a JSON object")
 	}

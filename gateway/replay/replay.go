@@ -81,12 +81,12 @@ type replay struct {
 	align     *alignment.Aligner // compares the events with the log, and queues those to append as "ready"
 	responder *responder
 
-	misses    int       // conflicts in a row
-	unknown   bool      // an append had an unknown outcome, so its events may be in the log, or still get there
-	ended     bool      // the run has ended during this replay
-	cancelled bool      // somebody has asked to cancel the run
-	index     uint64    // the log index of the last append, for the response's token
-	down      time.Time // since when no append succeeds; zero while appends work
+	misses         int       // conflicts in a row
+	outcomeUnknown bool      // an append had an unknown outcome, so its events may be in the log, or still get there
+	ended          bool      // the run has ended during this replay
+	cancelled      bool      // somebody has asked to cancel the run
+	index          uint64    // the log index of the last append, for the response's token
+	failingSince   time.Time // since when no append succeeds; zero while appends work
 }
 
 // postReplay serves the request.
@@ -259,7 +259,7 @@ func (r *replay) flush(ctx context.Context) error {
 func (r *replay) confirm(res *event.Result, n int) {
 	r.align.Confirm(n)
 	r.api.Sizes.Observe(float64(n))
-	r.index, r.misses, r.down = res.Index, 0, time.Time{}
+	r.index, r.misses, r.failingSince = res.Index, 0, time.Time{}
 	r.cancelled = r.cancelled || res.Appended.CancelRequested
 }
 
@@ -272,14 +272,14 @@ func (r *replay) realign(ctx context.Context, why error) error {
 		return err
 	}
 	// Drop the ready events that the log has now. After an unknown outcome, they count as appended by this replay.
-	return r.align.Again(ctx, r.unknown)
+	return r.align.Again(ctx, r.outcomeUnknown)
 }
 
 // retry decides what to do after an append without a response.
 func (r *replay) retry(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, raftlog.ErrOutcomeUnknown):
-		r.unknown = true
+		r.outcomeUnknown = true
 		return r.realign(ctx, err)
 	case errors.Is(err, raftlog.ErrUnavailable), errors.Is(err, raftlog.ErrOverloaded):
 		return r.pause(ctx, err)
@@ -302,10 +302,10 @@ func (r *replay) catchUp(ctx context.Context) error {
 
 // pause waits before the next attempt. If nothing has worked for too long, it returns the cause.
 func (r *replay) pause(ctx context.Context, why error) error {
-	if r.down.IsZero() {
-		r.down = time.Now()
+	if r.failingSince.IsZero() {
+		r.failingSince = time.Now()
 	}
-	if time.Since(r.down) > r.api.Patience || ctx.Err() != nil {
+	if time.Since(r.failingSince) > r.api.Patience || ctx.Err() != nil {
 		return why
 	}
 	wait := time.NewTimer(50 * time.Millisecond)

@@ -75,7 +75,7 @@ func (feed Changes) Visible(ctx context.Context, from event.Offset, limit int) (
 	}
 	wanted := event.RunQuery{Prefix: feed.Prefix, ThreadPrefix: feed.ThreadPrefix}
 	v.Next = from
-	for readLimit := limit; ; readLimit = max(limit, passedAtOnce) {
+	for readLimit := limit; ; readLimit = max(limit, readLimitWhileSkipping) {
 		page, err := feed.Read(ctx, v.Next, readLimit)
 		if err != nil {
 			return v, err
@@ -93,8 +93,8 @@ func (feed Changes) Visible(ctx context.Context, from event.Offset, limit int) (
 	}
 }
 
-// passedAtOnce is how many changes Visible reads at once after a page without one to show.
-const passedAtOnce = 1000
+// readLimitWhileSkipping is how many changes Visible reads at once after a page without one to show.
+const readLimitWhileSkipping = 1000
 
 // Watch subscribes to the stream.
 func (feed Changes) Watch() flow.Watch { return feed.State.WatchChanges() }

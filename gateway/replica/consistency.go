@@ -68,12 +68,12 @@ func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {
 	defer cancel()
 	if f.linearizable {
 		if err := s.Log.ReadIndex(ctx); err != nil {
-			return behind(ctx, err)
+			return unavailableIfTimedOut(ctx, err)
 		}
 	}
 	if f.index > 0 {
 		if err := s.Log.WaitApplied(ctx, f.index); err != nil {
-			return behind(ctx, err)
+			return unavailableIfTimedOut(ctx, err)
 		}
 		raise(&s.writes.state, f.index) // record that the state has this index, so later reads need not wait for it
 	}
@@ -136,7 +136,7 @@ func (s *State) Prove(ctx context.Context, read func() error) error {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	if err := s.Log.ReadIndex(ctx); err != nil {
-		return behind(ctx, err)
+		return unavailableIfTimedOut(ctx, err)
 	}
 	return read()
 }
@@ -160,7 +160,7 @@ func (s *State) Within(ctx context.Context, do func(context.Context) error) erro
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	if err := do(ctx); err != nil {
-		return behind(ctx, err)
+		return unavailableIfTimedOut(ctx, err)
 	}
 	return nil
 }
@@ -171,9 +171,9 @@ func (s *State) bounded(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeoutCause(ctx, s.Wait, response.ErrUnavailable)
 }
 
-// behind marks err as response.ErrUnavailable if the time limit of [State.bounded] has ended ctx: this node could not catch up in
+// unavailableIfTimedOut marks err as response.ErrUnavailable if the time limit of [State.bounded] has ended ctx: this node could not catch up in
 // time. Other errors, such as that of a client that has gone, stay as they are.
-func behind(ctx context.Context, err error) error {
+func unavailableIfTimedOut(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), response.ErrUnavailable) {
 		return fmt.Errorf("%w: %w", response.ErrUnavailable, err)
 	}

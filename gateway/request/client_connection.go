@@ -84,7 +84,7 @@ type disconnectPoller struct {
 	tcp     *net.TCPConn
 	polling atomic.Bool // there is a request that this connection watches
 	skip    atomic.Bool // the next read of one byte ends at once
-	next    *time.Timer // calls poll
+	timer   *time.Timer // calls poll
 	end     func()      // ends the polling
 	cancel  func()      // cancels the requests of this connection
 }
@@ -105,8 +105,8 @@ func WithClient(ctx context.Context, conn net.Conn) context.Context {
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.end = c.endPolling // stored once, because each method value would allocate
 	// Create the timer in a stopped state. AnswersSoon starts it.
-	c.next = time.AfterFunc(time.Hour, c.poll)
-	c.next.Stop()
+	c.timer = time.AfterFunc(time.Hour, c.poll)
+	c.timer.Stop()
 	return context.WithValue(ctx, clientKey{}, c)
 }
 
@@ -122,14 +122,14 @@ func AnswersSoon(c *gin.Context) (end func()) {
 	}
 	conn.polling.Store(true)
 	conn.skip.Store(true)
-	conn.next.Reset(pollEvery)
+	conn.timer.Reset(pollEvery)
 	return conn.end
 }
 
 func (c *disconnectPoller) endPolling() {
 	c.skip.Store(false) // if net/http has not read the byte, its next read is for another request
 	c.polling.Store(false)
-	c.next.Stop()
+	c.timer.Stop()
 }
 
 // skips reports whether a read ends at once. Only the goroutine that waits for the client reads a single byte. If a later version
@@ -142,6 +142,6 @@ func (c *disconnectPoller) poll() {
 	case c.hasLeft():
 		c.cancel()
 	default:
-		c.next.Reset(pollEvery)
+		c.timer.Reset(pollEvery)
 	}
 }

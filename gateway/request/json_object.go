@@ -26,11 +26,11 @@ const maxDepth = 2 * event.MaxDepth
 // once. Unknown fields are ignored, unless the name nearly matches that of a known field. null means that the
 // field is absent.
 type Object struct {
-	fields   map[string]gjson.Result
-	known    []string // the fields of the route, if this is the whole body
-	repeated string   // a field that is there more than once; the last one counts
-	closed   bool     // [Object.Only] has checked all names, so no search for misspelled ones is needed
-	Err      error
+	fields       map[string]gjson.Result
+	known        []string // the fields of the route, if this is the whole body
+	repeated     string   // a field that is there more than once; the last one counts
+	namesChecked bool     // [Object.Only] has checked all names, so no search for misspelled ones is needed
+	Err          error
 }
 
 // Errors of [ParseObject] for a body of another form.
@@ -92,7 +92,7 @@ func (o *Object) Fail(name, reason string) {
 
 // Only rejects fields with other names, and fields that are there more than once.
 func (o *Object) Only(names []string) {
-	o.closed = true
+	o.namesChecked = true
 	if o.repeated != "" {
 		o.Fail(o.repeated, "is there more than once")
 	}
@@ -127,7 +127,7 @@ func (o *Object) Sent(name string) bool {
 // field returns a field. A misspelled name is an error, because its value would be ignored.
 func (o *Object) field(name string) (gjson.Result, bool) {
 	v, ok := o.fields[name]
-	if o.closed {
+	if o.namesChecked {
 		return v, ok
 	}
 	for sent, value := range o.fields {

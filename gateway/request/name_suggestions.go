@@ -53,9 +53,9 @@ var endings = []struct {
 const (
 	// maxNameBytes is more than any known name has with an ending.
 	maxNameBytes = 40
-	// leastForTypos is the length from which a known name is checked for typing errors. In a shorter one, a changed letter
+	// minLengthForTypos is the length from which a known name is checked for typing errors. In a shorter one, a changed letter
 	// usually makes another word.
-	leastForTypos = 5
+	minLengthForTypos = 5
 )
 
 // resembles reports whether the sender of a field has probably meant the known one: the name has one typing error, or
@@ -66,7 +66,7 @@ func resembles(sent string, value gjson.Result, known string) bool {
 	}
 	var sentBuf, knownBuf [maxNameBytes]byte
 	s, k := appendPlain(sentBuf[:0], sent), appendPlain(knownBuf[:0], known)
-	if len(k) >= leastForTypos && oneEditApart(s, k) {
+	if len(k) >= minLengthForTypos && oneEditApart(s, k) {
 		return true
 	}
 	// An object is not a number or an id with another ending. Programs send back a run that they have read, whose objects lease

@@ -18,7 +18,7 @@ func (api *API) getMarkdown(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	_, offset, err := api.foldAt(c, id, at)
+	_, offset, err := api.runAndOffset(c, id, at)
 	if err != nil {
 		return err
 	}

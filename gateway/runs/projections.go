@@ -26,21 +26,21 @@ import (
 // projectionRoutes registers the handlers of the projections.
 func (api *API) projectionRoutes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/transcript", access.Run(event.MayRead), api.project(projection.KindTranscript, transcriptHead, "messages"))
-	route(http.MethodGet, "/v1/runs/:runId/tools", access.Run(event.MayRead), api.project(projection.KindTools, toolsHead, "toolCalls"))
+	route(http.MethodGet, "/v1/runs/:runId/tools", access.Run(event.MayRead), api.project(projection.KindTools, runIDHead, "toolCalls"))
 	route(http.MethodGet, "/v1/runs/:runId/state", access.Run(event.MayRead), api.project(projection.KindState, stateHead, "state"))
-	route(http.MethodGet, "/v1/runs/:runId/outline", access.Run(event.MayRead), api.project(projection.KindOutline, toolsHead, "outline"))
+	route(http.MethodGet, "/v1/runs/:runId/outline", access.Run(event.MayRead), api.project(projection.KindOutline, runIDHead, "outline"))
 	route(http.MethodGet, "/v1/runs/:runId/markdown", access.Run(event.MayRead), api.getMarkdown)
 }
 
 // A "head function" writes the first fields of a response, up to the field "offset". It has nothing to do with the head of a run.
-// toolsHead writes only the run's id, so the outline uses it, too.
+// runIDHead writes only the run's id, so the outline uses it, too.
 func transcriptHead(dst []byte, r *event.Run) []byte {
-	dst = toolsHead(dst, r)
+	dst = runIDHead(dst, r)
 	dst = response.AppendString(append(dst, `"threadId":`...), string(r.ThreadID))
 	return append(dst, ',')
 }
 
-func toolsHead(dst []byte, r *event.Run) []byte {
+func runIDHead(dst []byte, r *event.Run) []byte {
 	dst = response.AppendString(append(dst, `"runId":`...), string(r.RunID))
 	return append(dst, ',')
 }
@@ -139,7 +139,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 				return err
 			}
 		}
-		run, offset, err := api.foldAt(c, id, at)
+		run, offset, err := api.runAndOffset(c, id, at)
 		if err != nil {
 			return err
 		}
@@ -302,8 +302,8 @@ func setETag(c *gin.Context, etag string) {
 	response.NoCache(c.Writer.Header())
 }
 
-// foldAt returns the run and the number of its events to use: those before at, or all current ones.
-func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.Run, event.Offset, error) {
+// runAndOffset returns the run and the number of its events to use: those before at, or all current ones.
+func (api *API) runAndOffset(c *gin.Context, id event.RunID, at *event.Offset) (event.Run, event.Offset, error) {
 	ctx := c.Request.Context()
 	var run event.Run
 	// If the run or the offset is missing, this node may be behind. Prove then catches up, and calls the function again.

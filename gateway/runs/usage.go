@@ -43,7 +43,7 @@ func (api *API) getUsage(c *gin.Context) error {
 	// A writer of the run gets the sum of all children, because a host's token budget must miss none. Any other caller gets
 	// only the children that it may read. who.Run returns an error if the caller lacks the permission.
 	if who := access.Of(ctx); who.Run(ctx, event.MayWrite, id) != nil {
-		counter.reads = who
+		counter.visibleTo = who
 	}
 	var usage event.RunUsage
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
@@ -61,7 +61,7 @@ func (api *API) getUsage(c *gin.Context) error {
 type usageCounter struct {
 	reader    Reader
 	summaries Summaries      // has the tokens of each run. nil: all counts are 0
-	reads     *access.Caller // only children that this caller may read are counted. nil: all
+	visibleTo *access.Caller // only children that this caller may read are counted. nil: all
 	seen      map[event.RunID]bool
 }
 
@@ -93,7 +93,7 @@ func (f *usageCounter) usageOf(ctx context.Context, run *event.Run) (u event.Run
 
 func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child *event.Run) error {
 	// Skip a child that was counted already or is hidden. The check also fails if the request has ended, which is an error.
-	if f.seen[child.RunID] || f.reads.Run(ctx, event.MayRead, child.RunID) != nil {
+	if f.seen[child.RunID] || f.visibleTo.Run(ctx, event.MayRead, child.RunID) != nil {
 		return ctx.Err()
 	}
 	f.seen[child.RunID] = true

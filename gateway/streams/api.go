@@ -152,7 +152,7 @@ func (api *API) create(c *gin.Context, s stream) error {
 	}
 	b.Free()
 	replica.SetToken(c, index) // with this token, the client can read its write on any node
-	showStream(c, &v)
+	setStreamHeaders(c, &v)
 	if !created {
 		c.Writer.WriteHeader(http.StatusOK)
 		return nil
@@ -172,11 +172,11 @@ func explainCreateError(err error) error {
 	case errors.As(err, &source) && source.Gone:
 		return response.ErrForkSourceGone
 	}
-	return bodyInput(err)
+	return explainBodyError(err)
 }
 
-// bodyInput turns a syntax error into a problem that names the body as the invalid input. It returns other errors unchanged.
-func bodyInput(err error) error {
+// explainBodyError turns a syntax error into a problem that names the body as the invalid input. It returns other errors unchanged.
+func explainBodyError(err error) error {
 	var syntax *event.SyntaxError
 	if errors.As(err, &syntax) {
 		reason, _ := strings.CutPrefix(syntax.Reason, "the body ")
@@ -185,8 +185,8 @@ func bodyInput(err error) error {
 	return err
 }
 
-// showStream sets the headers that describe a stream and its tail.
-func showStream(c *gin.Context, s *event.Stream) {
+// setStreamHeaders sets the headers that describe a stream and its tail.
+func setStreamHeaders(c *gin.Context, s *event.Stream) {
 	h := c.Writer.Header()
 	h["Content-Type"] = []string{s.ContentType}
 	h["Stream-Next-Offset"] = []string{formatOffset(s.Tail)}
@@ -222,7 +222,7 @@ func (api *API) append(c *gin.Context, s stream) error {
 	res, index, err := s.append(c.Request.Context(), r)
 	if err != nil {
 		refusalHeaders(c.Writer.Header(), r, err)
-		return createhint.HowToCreate(bodyInput(err), "send PUT to the same path") // b may still be read, so it is not freed
+		return createhint.HowToCreate(explainBodyError(err), "send PUT to the same path") // b may still be read, so it is not freed
 	}
 	b.Free()
 	replica.SetToken(c, index)
@@ -290,7 +290,7 @@ func (api *API) head(c *gin.Context, s stream) error {
 	if err != nil {
 		return err
 	}
-	showStream(c, &v)
+	setStreamHeaders(c, &v)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
 	h["Etag"] = []string{api.reads.etags.of(&v, 0, v.Tail, v.Closed)}

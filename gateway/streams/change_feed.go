@@ -23,8 +23,8 @@ const changesName event.StreamName = "_runs"
 // maxChanges is the highest number of changes that one read returns.
 const maxChanges = 1000
 
-// trimmed is a stream that deletes its oldest messages.
-type trimmed interface {
+// trimmedStream is a stream that deletes its oldest messages.
+type trimmedStream interface {
 	first(ctx context.Context) (event.Offset, error)
 }
 

@@ -53,8 +53,8 @@ type cursor struct{ last uint64 }
 // The protocol defines these values: the interval, its first moment, and a random addition of up to an hour to
 // the reader's own cursor.
 const (
-	cursorInterval = 20 * time.Second
-	cursorJitter   = 3600 // seconds
+	cursorInterval      = 20 * time.Second
+	cursorJitterSeconds = 3600 // seconds
 )
 
 var cursorEpoch = time.Date(2024, 10, 9, 0, 0, 0, 0, time.UTC)
@@ -64,7 +64,7 @@ func newCursor(sent string, now time.Time) cursor {
 	c := cursor{intervalOf(now)}
 	// The reader has the cursor of the present interval already, or a later one. Go beyond it by a random number of intervals.
 	if n, ok := request.ParseNumber(sent); ok && n >= c.last {
-		seconds := 1 + rand.Uint64N(cursorJitter)
+		seconds := 1 + rand.Uint64N(cursorJitterSeconds)
 		c.last = n + max(1, seconds/uint64(cursorInterval/time.Second))
 	}
 	return c

@@ -64,13 +64,13 @@ func TestWebhookOfAnOlderWake(t *testing.T) {
 	if len(first) != 1 {
 		t.Fatalf("%d due", len(first))
 	}
-	clear(w.tries) // the node was no longer the leader, and then became the leader again
+	clear(w.deliveries) // the node was no longer the leader, and then became the leader again
 	f.woken.WakeID = "second"
 	if due := w.due(); len(due) != 1 || due[0].WakeID != "second" {
 		t.Fatalf("due: %+v", due)
 	}
 	w.post(context.Background(), first[0])
-	if d := w.tries["s"]; d.posted || !d.busy {
+	if d := w.deliveries["s"]; d.posted || !d.busy {
 		t.Errorf("the second wake: %+v", d)
 	}
 }

@@ -85,7 +85,7 @@ func (api *API) get(c *gin.Context, s stream) error {
 		q.from = head.Tail
 	}
 	// The change feed deletes its old messages, so its start is not offset 0.
-	if t, ok := s.(trimmed); ok && q.start {
+	if t, ok := s.(trimmedStream); ok && q.start {
 		if q.from, err = t.first(ctx); err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (api *API) get(c *gin.Context, s stream) error {
 
 // respondAtTail responds to a read with offset=now. The response has no message, only the tail's offset.
 func respondAtTail(c *gin.Context, head *event.Stream) error {
-	showStream(c, head)
+	setStreamHeaders(c, head)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
 	h["Stream-Up-To-Date"] = isTrue

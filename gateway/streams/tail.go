@@ -34,9 +34,9 @@ type tail struct {
 	from   event.Offset
 	cursor cursor
 
-	watch  flow.Watch
-	opened bool // the response has begun
-	begun  bool // a control event was sent
+	watch       flow.Watch
+	opened      bool // the response has begun
+	sentControl bool // a control event was sent
 }
 
 // tail responds to a read with live=sse.
@@ -123,7 +123,7 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	closed := page.Closed && t.from+event.Offset(n) == page.Tail
 	t.from = page.After(t.from)
 	// Without messages, a control event is sent only at the start of the response, and when the stream is closed.
-	if n == 0 && t.begun && !closed {
+	if n == 0 && t.sentControl && !closed {
 		return page, nil
 	}
 	messages := page.Messages
@@ -131,7 +131,7 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 	if err := t.send(messages, &page); err != nil {
 		return page, err
 	}
-	t.begun = true
+	t.sentControl = true
 	t.Live.EventsTailed.Add(float64(n))
 	return page, nil
 }

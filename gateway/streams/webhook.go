@@ -45,10 +45,10 @@ type Webhooks struct {
 	logger        *slog.Logger
 	client        *http.Client
 
-	mu      sync.Mutex
-	tries   map[event.SubscriptionID]*delivery // for each subscription that has a wake now
-	running map[string]int                     // how many requests for streams are open, by tenant
-	invoked invocations                        // the open requests for ready runs
+	mu         sync.Mutex
+	deliveries map[event.SubscriptionID]*delivery // for each subscription that has a wake now
+	running    map[string]int                     // how many requests for streams are open, by tenant
+	invoked    invocations                        // the open requests for ready runs
 }
 
 // delivery is the state of sending a subscription's current wake.
@@ -68,7 +68,7 @@ type delivery struct {
 func NewWebhooks(subscriptions Subscriptions, log replica.Proposer, targets WebhookTargets, logger *slog.Logger) *Webhooks {
 	return &Webhooks{
 		subscriptions: subscriptions, log: replica.Log{Proposer: log}, targets: targets, logger: logger,
-		client: targets.client(), tries: make(map[event.SubscriptionID]*delivery), running: make(map[string]int), invoked: make(invocations),
+		client: targets.client(), deliveries: make(map[event.SubscriptionID]*delivery), running: make(map[string]int), invoked: make(invocations),
 	}
 }
 
@@ -113,7 +113,7 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 func (w *Webhooks) hasWorked(id event.SubscriptionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.tries[id] != nil && w.tries[id].worked
+	return w.deliveries[id] != nil && w.deliveries[id].worked
 }
 
 // openInvocations returns how many wakes for ready runs have no response yet.
@@ -131,7 +131,7 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 	leads, now := w.subscriptions.Leads(), time.Now()
 	known := make(map[event.SubscriptionID]*delivery)
 	for _, s := range append(ready, w.subscriptions.WokenWebhooks()...) {
-		d, forRuns := w.tries[s.ID], s.Config.Ready != nil
+		d, forRuns := w.deliveries[s.ID], s.Config.Ready != nil
 		switch {
 		// The subscription had no wake in the last call.
 		case d == nil:
@@ -161,7 +161,7 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 		d.busy = true
 		due = append(due, s)
 	}
-	w.tries = known
+	w.deliveries = known
 	return due
 }
 
@@ -228,7 +228,7 @@ func (w *Webhooks) post(ctx context.Context, s event.Subscription) {
 		w.mu.Unlock()
 		return
 	}
-	if d := w.tries[s.ID]; d != nil && d.wakeID == s.WakeID { // ignore the result if another wake has begun
+	if d := w.deliveries[s.ID]; d != nil && d.wakeID == s.WakeID { // ignore the result if another wake has begun
 		d.busy, d.posted, d.worked = false, err == nil, received.Runs > 0
 		if err == nil {
 			d.failed, d.notBefore = 0, time.Time{}

@@ -172,10 +172,10 @@ func (api *API) newTail(c *gin.Context, req eventsRequest) *tail {
 	switch {
 	// The reader reconnects, and has its snapshot already (joined). Its further events must still fit that snapshot.
 	case req.join && req.resumed:
-		t.joined = new(req.scope)
+		t.rejoinScope = new(req.scope)
 	// The reader is new, and first gets the snapshot (join).
 	case req.join:
-		t.join = new(req.scope)
+		t.joinScope = new(req.scope)
 	}
 	return t
 }

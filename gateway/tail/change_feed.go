@@ -113,14 +113,14 @@ func (f *changeFeed) locate(ctx context.Context) (page replica.VisibleChanges, e
 		f.next = *f.from
 	}
 	err = f.replica.Prove(ctx, func() error {
-		page, err = f.changes.Visible(ctx, f.next, f.most())
+		page, err = f.changes.Visible(ctx, f.next, f.readLimit())
 		return err
 	})
 	return page, err
 }
 
-// most returns how many changes the next read may return.
-func (f *changeFeed) most() int {
+// readLimit returns how many changes the next read may return.
+func (f *changeFeed) readLimit() int {
 	if f.limit == 0 {
 		return maxPageChanges
 	}
@@ -148,7 +148,7 @@ func (f *changeFeed) run(ctx context.Context) error {
 
 // send writes the next changes.
 func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
-	page, err := f.changes.Visible(ctx, f.next, f.most())
+	page, err := f.changes.Visible(ctx, f.next, f.readLimit())
 	if errors.Is(err, event.ErrOffsetOutOfRange) && !f.Finite {
 		return flow.Wait, nil // this node has replaced its state, as in a repair, and has not caught up yet
 	}
@@ -217,7 +217,7 @@ func (f *changeFeed) page(wait time.Duration) error {
 // poll waits for a first change.
 func (f *changeFeed) poll(ctx context.Context, wait time.Duration, page *replica.VisibleChanges) error {
 	return f.Live.Poll(f.C, f.Watch, wait, func() (bool, error) {
-		next, err := f.changes.Visible(ctx, f.next, f.most())
+		next, err := f.changes.Visible(ctx, f.next, f.readLimit())
 		if errors.Is(err, event.ErrOffsetOutOfRange) {
 			return false, nil // this node has replaced its state, as in a repair, and has not caught up yet
 		}

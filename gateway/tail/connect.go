@@ -25,7 +25,7 @@ func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark at
 	scope := event.ScopeThread
 	t := &tail{
 		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
-		frame: frameSSE, join: &scope, known: known, awaitsFirstEvent: true,
+		frame: frameSSE, joinScope: &scope, known: known, awaitsFirstEvent: true,
 	}
 	t.Filter = mark.Filter()
 	return t.serve()
@@ -81,7 +81,7 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 	}
 	t.sel.from = at
 	// t.join is the scope that the client wants the snapshot of, such as the whole thread.
-	events, err := t.stateEvents(ctx, at, *t.join)
+	events, err := t.stateEvents(ctx, at, *t.joinScope)
 	var frames []byte
 	for _, raw := range events {
 		frames = sse.AppendJSON(frames, raw)
@@ -93,7 +93,7 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 // snapshot at the client's position only to set up t.client, and sends nothing.
 func (t *tail) rejoin(ctx context.Context) error {
 	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		_, err := t.stateEvents(ctx, t.sel.from, *t.joined)
+		_, err := t.stateEvents(ctx, t.sel.from, *t.rejoinScope)
 		return nil, err
 	})
 	if err == nil {
@@ -121,10 +121,10 @@ func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Sco
 	if at > 0 { // before a run's first event there is no state to send
 		connect = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.known)
 	}
-	t.client, t.scope = projection.Join(run.RunID, run.ThreadID, transcript), scope
+	t.converter, t.scope = projection.Join(run.RunID, run.ThreadID, transcript), scope
 	// The snapshot's own events pass through t.client, too. Tell returns what to send for each.
 	for _, e := range connect {
-		events = append(events, t.client.Tell(e)...)
+		events = append(events, t.converter.Tell(e)...)
 	}
 	return events, nil
 }
@@ -139,12 +139,12 @@ func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
 		// The event removes a message or a call. AG-UI can express that only with a new list of all messages, so the
 		// transcript includes this event.
 		case projection.Withdraws(r.Raw):
-			err = t.sendWithTranscript(ctx, buf, r, r.Offset+1, t.client.Withdrawal)
+			err = t.sendWithTranscript(ctx, buf, r, r.Offset+1, t.converter.Withdrawal)
 		// The agent has sent a MESSAGES_SNAPSHOT. Its conversion needs the transcript before this event.
 		case projection.IsSnapshot(r.Raw):
-			err = t.sendWithTranscript(ctx, buf, r, r.Offset, t.client.Snapshot)
+			err = t.sendWithTranscript(ctx, buf, r, r.Offset, t.converter.Snapshot)
 		default:
-			err = t.addJoined(buf, r, t.client.Event(r.Raw))
+			err = t.addJoined(buf, r, t.converter.Event(r.Raw))
 		}
 		if err != nil {
 			return err

@@ -31,10 +31,10 @@ type tail struct {
 	api              *API
 	sel              selection
 	frame            framer
-	join             *event.Scope       // the client joins: it first gets a snapshot of this scope. nil: it gets the events
-	joined           *event.Scope       // the client got a snapshot of this scope in an earlier request, and now reconnects
+	joinScope        *event.Scope       // the client joins: it first gets a snapshot of this scope. nil: it gets the events
+	rejoinScope      *event.Scope       // the client got a snapshot of this scope in an earlier request, and now reconnects
 	known            []string           // ids of the messages that a joining client already has
-	client           *projection.Joined // converts events so that they fit the client's snapshot; nil without a snapshot
+	converter        *projection.Joined // converts events so that they fit the client's snapshot; nil without a snapshot
 	scope            event.Scope        // of the client's snapshot, from this request or an earlier one
 	buffer           *sharedBuffer      // what this tail shares with the run's other tails; nil: nothing
 	awaitsFirstEvent bool               // a joining client must get the thread's state before the run's first event
@@ -105,7 +105,7 @@ func (t *tail) sendEvents(ctx context.Context) error {
 
 // step sends the next part of the run.
 func (t *tail) step(ctx context.Context) (flow.Next, error) {
-	page, err := t.pump(ctx)
+	page, err := t.sendNextPart(ctx)
 	switch {
 	case err != nil || t.over(&page):
 		return flow.End, err
@@ -138,7 +138,7 @@ func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
 // joinBuffer lets a tail that has reached the end of the run share the next events with the other tails there.
 func (t *tail) joinBuffer() {
 	// A tail with converted events or with a limit sends other bytes than the rest, so it cannot share them.
-	if t.buffer == nil && t.client == nil && t.sel.limit == 0 {
+	if t.buffer == nil && t.converter == nil && t.sel.limit == 0 {
 		t.buffer = t.api.buffers.join(t.sel.run, &t.frame)
 	}
 }
@@ -151,12 +151,12 @@ func (t *tail) leaveBuffer() {
 
 // start begins the response, with a snapshot if the request asks for one.
 func (t *tail) start(ctx context.Context, located *event.Page) error {
-	if t.joined != nil {
+	if t.rejoinScope != nil {
 		if err := t.rejoin(ctx); err != nil {
 			return err
 		}
 	}
-	if t.join == nil {
+	if t.joinScope == nil {
 		if located.Ended && t.sel.from < located.Tail && t.C.Request.Method != http.MethodHead {
 			// The events may be in the archive. The response begins when their first part is read. Otherwise a reader
 			// would get 200 and no event each time that it reconnects, and never the reason.
@@ -187,9 +187,9 @@ func (t *tail) over(p *event.Page) bool {
 	return t.sel.from >= p.Tail && (p.Ended || t.Finite)
 }
 
-// pump reads the next part of the run and writes it. The part is small if other tails with slow readers hold
+// sendNextPart reads the next part of the run and writes it. The part is small if other tails with slow readers hold
 // much memory.
-func (t *tail) pump(ctx context.Context) (event.Page, error) {
+func (t *tail) sendNextPart(ctx context.Context) (event.Page, error) {
 	if t.buffer != nil && t.buffer.shared() {
 		if page, done, err := t.sendShared(ctx); done {
 			return page, err
@@ -248,7 +248,7 @@ func (t *tail) sendShared(ctx context.Context) (page event.Page, done bool, err 
 func (t *tail) sendRecords(ctx context.Context, page *event.Page) error {
 	records := page.Records
 	page.Records = nil
-	if t.client != nil {
+	if t.converter != nil {
 		return t.sendJoined(ctx, records)
 	}
 	buf := flow.NewChunk()

@@ -84,7 +84,7 @@ func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadI
 	var frames []byte
 	// Folds.Answer counts the frames in the node's memory budget for responses, until free is called.
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		events, err := api.history().ended(ctx, id, in)
+		events, err := api.history().connectEventsOfIdle(ctx, id, in)
 		for _, raw := range events {
 			frames = sse.AppendJSON(frames, raw)
 		}
@@ -100,8 +100,8 @@ func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadI
 	return f.Send(frames)
 }
 
-// pendingOf returns the JSON of the interrupts that still wait for a decision.
-func pendingOf(interrupts []event.Interrupt) []json.RawMessage {
+// pendingInterrupts returns the JSON of the interrupts that still wait for a decision.
+func pendingInterrupts(interrupts []event.Interrupt) []json.RawMessage {
 	var pending []json.RawMessage
 	for _, i := range interrupts {
 		if i.Status == event.InterruptPending {

@@ -56,7 +56,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		case err != nil:
 			return nil, err
 		}
-		b := appendRehydration(nil, t, &env, format, cursors)
+		b := appendEnvelope(nil, t, &env, format, cursors)
 		if at != nil { // older nodes ignore at, and a client must be able to tell
 			b = response.AppendOffset(append(b, `,"offset":`...), *at)
 		}
@@ -82,8 +82,8 @@ func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.
 	return branch, err
 }
 
-// appendRehydration appends the response with the envelope env, without its closing brace.
-func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
+// appendEnvelope appends the response with the envelope env, without its closing brace.
+func appendEnvelope(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
 	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)
 	dst = append(append(dst, format...), `",`...)

@@ -123,10 +123,10 @@ func (r history) foldChain(ctx context.Context, t *threadRead, head event.RunID)
 	return true, nil
 }
 
-// ended returns the events for an AG-UI client that connects to a thread without an open run: the messages, the state, and the
+// connectEventsOfIdle returns the events for an AG-UI client that connects to a thread without an open run: the messages, the state, and the
 // end of the last run. The end comes from the last run in the folds, so that everything is from the same moment. If a new run has
 // begun since, the client gets it with its next connect.
-func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput) ([][]byte, error) {
+func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in *connectInput) ([][]byte, error) {
 	for range maxThreadReads {
 		view, err := r.threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
 		if err != nil {
@@ -162,7 +162,7 @@ func (r history) ended(ctx context.Context, id event.ThreadID, in *connectInput)
 		client := projection.Join(last.RunID, id, fold.Folds[0])
 		terminal := client.Named(page.Records[0].Raw)
 		var events [][]byte
-		for _, e := range append(connect, projection.ConnectEnd(last.RunID, id, terminal, pendingOf(view.Interrupts))) {
+		for _, e := range append(connect, projection.ConnectEnd(last.RunID, id, terminal, pendingInterrupts(view.Interrupts))) {
 			events = append(events, client.Tell(e)...)
 		}
 		return events, nil

@@ -37,9 +37,9 @@ type replySearch struct {
 	bytes  atomic.Int64    // the memory that the request holds so far
 }
 
-// in returns the original replies for the messages of a prompt, the oldest first. Step records are visible only to writers.
+// forPrompt returns the original replies for the messages of a prompt, the oldest first. Step records are visible only to writers.
 // So the caller must be a writer of the prompt's own run, and of all runs that are searched.
-func (s *replySearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
+func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export.Answer, error) {
 	// ids has, for each message, the ids under which its reply can be stored. A message is "older" if it was written before the
 	// summary, and still is in the prompt. Its signed thinking is then invalid, because the signature covers all messages before
 	// it, and the summary has replaced some of them.

@@ -132,7 +132,7 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 	if q.model != "" {
 		search := replySearch{runs: runs, cache: cache, query: q, wanted: map[string]bool{}}
 		// options.Answers are the model's original replies.
-		if options.Answers, err = search.in(ctx, read); err != nil {
+		if options.Answers, err = search.forPrompt(ctx, read); err != nil {
 			return nil, err
 		}
 	}

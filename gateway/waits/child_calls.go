@@ -219,8 +219,8 @@ func (api *API) createChild(ctx context.Context, c *callRequest) (index uint64, 
 	return res.Index, nil
 }
 
-// endedOf returns the keys of those calls from a thread that have ended.
-func (api *API) endedOf(ctx context.Context, caller event.ThreadID, keys []string) (ended []string, err error) {
+// endedCallKeys returns the keys of those calls from a thread that have ended.
+func (api *API) endedCallKeys(ctx context.Context, caller event.ThreadID, keys []string) (ended []string, err error) {
 	for _, key := range keys {
 		switch _, over, err := api.Waits.Called(ctx, event.CallOf(key).Thread(caller)); {
 		case err != nil:

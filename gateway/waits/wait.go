@@ -26,7 +26,7 @@ func (api *API) wait(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	until, message, keys := o.Time("until", api.State.Runs.Clock().Now), o.Flag("message", false), keysOf(o)
+	until, message, keys := o.Time("until", api.State.Runs.Clock().Now), o.Flag("message", false), callKeysOf(o)
 	waitMs := o.Number("waitMs", 0, request.MaxWaitMs)
 	o.OnlyKnown()
 	switch {
@@ -52,8 +52,8 @@ func (api *API) wait(c *gin.Context) error {
 	return nil
 }
 
-// keysOf reads the field calls. A call starts a child run, and its key is the name that the host has given to it.
-func keysOf(o *request.Object) (keys []string) {
+// callKeysOf reads the field calls. A call starts a child run, and its key is the name that the host has given to it.
+func callKeysOf(o *request.Object) (keys []string) {
 	for _, key := range gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of keys")).Array() {
 		if key.Type != gjson.String {
 			o.Fail("calls", "must be an array of keys")
@@ -86,7 +86,7 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 			inbox, err = api.inbox(ctx, h.run)
 		}
 		if err == nil {
-			ended, err = api.endedOf(ctx, run.ThreadID, keys)
+			ended, err = api.endedCallKeys(ctx, run.ThreadID, keys)
 		}
 		return len(inbox) > 0 || len(ended) > 0, err
 	})

@@ -78,8 +78,8 @@ func getManualIndex(c *gin.Context) error {
 	return sendManual(c, ".txt", index)
 }
 
-// manualRules limit what a page of the manual can load.
-const manualRules = "default-src 'none'; script-src 'self'; img-src 'self'; style-src 'unsafe-inline'; form-action 'self'"
+// manualContentPolicy limit what a page of the manual can load.
+const manualContentPolicy = "default-src 'none'; script-src 'self'; img-src 'self'; style-src 'unsafe-inline'; form-action 'self'"
 
 // sendManualPage sends HTML. Pages use files of the web UI, whose addresses must contain the hash of the build, so that browsers
 // can cache them for ever. sendManualPage inserts that hash.
@@ -99,7 +99,7 @@ func sendManual(c *gin.Context, extension string, content []byte) error {
 	switch extension {
 	case ".html":
 		h.Set("Content-Type", "text/html; charset=utf-8")
-		h.Set("Content-Security-Policy", manualRules)
+		h.Set("Content-Security-Policy", manualContentPolicy)
 	case ".md":
 		h.Set("Content-Type", "text/markdown; charset=utf-8")
 	case ".png":

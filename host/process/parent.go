@@ -77,7 +77,7 @@ func (p *Parent) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w. Choose another address with --listen", err)
 	}
-	workers := &workers{args: p.WorkerArgs(servers, maySeeCluster && private(cluster)), name: p.Name, out: p.WorkerLog, log: log}
+	workers := &workers{args: p.WorkerArgs(servers, maySeeCluster && nodesOnLoopback(cluster)), name: p.Name, out: p.WorkerLog, log: log}
 	server := &http.Server{
 		Handler:  front.Guard(address.Loopback(p.Listen), front.NewRelay(workers.handoff.Dial)),
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
@@ -98,9 +98,9 @@ func (p *Parent) Run(ctx context.Context) error {
 	return err
 }
 
-// private reports whether only this machine can reach the nodes. Then the agent may also execute runs of other
+// nodesOnLoopback reports whether only this machine can reach the nodes. Then the agent may also execute runs of other
 // clients.
-func private(cluster client.Cluster) bool {
+func nodesOnLoopback(cluster client.Cluster) bool {
 	return !slices.ContainsFunc(cluster.Nodes, func(n client.ClusterNode) bool { return !address.Loopback(n.HTTP) })
 }
 

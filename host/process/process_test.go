@@ -35,7 +35,7 @@ func TestLeaderFirst(t *testing.T) {
 	if got := leaderFirst(servers, cluster); !slices.Equal(got, []string{servers[1], servers[0], servers[2]}) {
 		t.Errorf("the order is %v", got)
 	}
-	if !private(cluster) || private(client.Cluster{Nodes: []client.ClusterNode{{HTTP: "10.0.0.1:1"}}}) {
+	if !nodesOnLoopback(cluster) || nodesOnLoopback(client.Cluster{Nodes: []client.ClusterNode{{HTTP: "10.0.0.1:1"}}}) {
 		t.Error("nodes on loopback are taken for reachable ones, or the other way round")
 	}
 }

@@ -44,7 +44,7 @@ func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	var out []event.Event
 	u.Status = "pending" // whatever the agent says, the call waits for the decision
 	// The request begins a new call if the id is unknown, or if the earlier call with this id has its result already.
-	if c := s.calls[u.ToolCallID]; c == nil || c.result != "" {
+	if c := s.calls[u.ToolCallID]; c == nil || c.resultMessageID != "" {
 		out = s.begin(u, nil)
 	} else {
 		c.merge(u)
@@ -93,7 +93,7 @@ func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
 // Answered records that the agent gets this response to its last permission request.
 func (s *Scribe) Answered(decision json.RawMessage) {
 	o, ok := chosen(decision, s.lastInterrupt.params)
-	if c := s.lastInterrupt.call; ok && c != nil && c.result == "" {
+	if c := s.lastInterrupt.call; ok && c != nil && c.resultMessageID == "" {
 		c.consent = allowed
 		if strings.HasPrefix(o.Kind, "reject") {
 			c.consent = rejected

@@ -64,7 +64,7 @@ func (s *Scribe) recallCallProgress(e loggedEvent) {
 		c.open = false
 	case "TOOL_CALL_RESULT":
 		// final says that the result is not provisional.
-		c.result, c.final = e.MessageID, true
+		c.resultMessageID, c.final = e.MessageID, true
 		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
 		if e.Metadata.Interrupted {
 			s.cut = append(s.cut, c)

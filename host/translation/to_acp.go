@@ -12,11 +12,11 @@ import (
 // response to the prompt, or a permission request. The reader only remembers which prompt the current run executes, and which
 // message is the user's.
 type Reader struct {
-	session    string
-	connection string
-	prompt     *Request // nil: the prompt did not come from a client of the host
-	noInput    bool     // the run has no input, so its end is no response to a prompt
-	fromUser   string   // the id of the last message that the run has taken from its inbox
+	session       string
+	connection    string
+	prompt        *Request // nil: the prompt did not come from a client of the host
+	noInput       bool     // the run has no input, so its end is no response to a prompt
+	userMessageID string   // the id of the last message that the run has taken from its inbox
 }
 
 // NewReader returns a reader for a connection. If reading begins inside a run, prompt is the prompt that the
@@ -146,11 +146,11 @@ func (r *Reader) update(e loggedEvent) json.RawMessage {
 	case !absent(e.RawEvent):
 		// The event contains the agent's original update, so it is no user message.
 	case e.Type == "TEXT_MESSAGE_START" && e.Role == "user":
-		r.fromUser = e.MessageID
-	case e.Type == "TEXT_MESSAGE_CONTENT" && e.MessageID == r.fromUser && r.fromUser != "":
+		r.userMessageID = e.MessageID
+	case e.Type == "TEXT_MESSAGE_CONTENT" && e.MessageID == r.userMessageID && r.userMessageID != "":
 		return object("sessionUpdate", "user_message_chunk", "content", object("type", "text", "text", e.Delta))
 	case e.Type == "TEXT_MESSAGE_END":
-		r.fromUser = ""
+		r.userMessageID = ""
 	}
 	return updateOf(e)
 }

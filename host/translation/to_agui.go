@@ -59,7 +59,7 @@ func (s *Scribe) Next(run event.RunID, epoch event.Epoch) *Scribe {
 	next := NewScribe(run, epoch)
 	for id, c := range s.calls {
 		// Keep the calls that have a result, which a late report can correct. If there are too many calls, forget all of them.
-		if c.result != "" && len(s.calls) <= maxKnownCalls {
+		if c.resultMessageID != "" && len(s.calls) <= maxKnownCalls {
 			next.calls[id] = c
 		}
 	}

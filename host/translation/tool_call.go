@@ -19,7 +19,7 @@ func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 	// A tool_call_update with an unknown id also begins a call, if it says enough: a title, a name, an input or the end.
 	begins := c == nil && (u.Title != "" || u.Name != "" || hasValue(u.RawInput) || finished(u.Status))
 	if u.Kind == "tool_call" {
-		begins = c == nil || c.result != "" // after a result, the id begins another call
+		begins = c == nil || c.resultMessageID != "" // after a result, the id begins another call
 	}
 	if begins && u.ToolCallID != "" {
 		return s.begin(u, raw)
@@ -117,11 +117,11 @@ func EndCall(id string) event.Event {
 // contains it. If the call's turn has ended first, the call has a provisional result already, which is now corrected.
 func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
 	var out []event.Event
-	if c.result == "" {
+	if c.resultMessageID == "" {
 		out = c.writeInput()
 	}
 	out = append(out, s.result(c, raw))
-	*c = call{id: c.id, result: c.result, final: true} // later updates need only the id
+	*c = call{id: c.id, resultMessageID: c.resultMessageID, final: true} // later updates need only the id
 	return out
 }
 
@@ -151,11 +151,11 @@ func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
 
 // resultID returns the message id of a call's result. The first time, it creates the id and removes the call from s.waiting.
 func (s *Scribe) resultID(c *call) string {
-	if c.result == "" {
-		c.result = s.nextID("TOOL")
+	if c.resultMessageID == "" {
+		c.resultMessageID = s.nextID("TOOL")
 		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
 	}
-	return c.result
+	return c.resultMessageID
 }
 
 // Interrupt closes everything and adds a result to each call that has none. It lists the interrupted calls in s.cut, so that the

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// describedInput is how many characters of a call's input the agent is told after a restart.
-const describedInput = 2000
+// maxDescribedChars is how many characters of a call's input the agent is told after a restart.
+const maxDescribedChars = 2000
 
 // call is a tool call. An update of ACP carries only what has changed, so this is the sum of all its updates. A title is the
 // agent's description of the call for people, and can change. START and END are the call's TOOL_CALL_* events in the log.
@@ -24,7 +24,7 @@ type call struct {
 
 	open                    bool   // its START is in the run, and its END is not
 	loggedName, loggedInput string // as the log has them; the input is empty until it is written
-	result                  string // the message id of its result; empty while it has none
+	resultMessageID         string // the message id of its result; empty while it has none
 	final                   bool   // the agent has reported its end. Until then, a result is only provisional
 }
 
@@ -102,14 +102,14 @@ func (c *call) displayName() string {
 	// write the call again.
 	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name):
 		return c.name
-	case c.title != "" && !contains(c.arguments(), c.title):
+	case c.title != "" && !jsonContains(c.arguments(), c.title):
 		return c.title
 	}
 	return cmp.Or(c.firstTitle, c.kind, "tool")
 }
 
-// contains reports whether a text is a part of a string in some JSON. It searches for the text with JSON's escapes.
-func contains(raw, text string) bool {
+// jsonContains reports whether a text is a part of a string in some JSON. It searches for the text with JSON's escapes.
+func jsonContains(raw, text string) bool {
 	return strings.Contains(raw, string(body(encode(text))))
 }
 
@@ -117,11 +117,11 @@ func contains(raw, text string) bool {
 func (c *call) describe() string {
 	text, input := c.displayName(), c.arguments()
 	if input != "{}" {
-		text = fmt.Sprintf("%s(%s)", text, truncate(input, describedInput))
+		text = fmt.Sprintf("%s(%s)", text, truncate(input, maxDescribedChars))
 	}
 	// Add the title, unless the description has it already: as it is in the name, or escaped in the input.
-	if !strings.Contains(text, c.title) && !contains(text, c.title) {
-		text += fmt.Sprintf(" (%s)", truncate(c.title, describedInput))
+	if !strings.Contains(text, c.title) && !jsonContains(text, c.title) {
+		text += fmt.Sprintf(" (%s)", truncate(c.title, maxDescribedChars))
 	}
 	return text
 }

@@ -24,9 +24,9 @@ func (c *stepCall) applyWithCancels(rec *retryRecord, position int) {
 		c.applyCancel(rec, position)
 	// An outcome that is stored after the cancel is kept. But the function of the scope has never got it, so it does not go
 	// through apply, which would add it to the scope's outcomes.
-	case c.hasCancel() && rec.kind == success:
+	case c.hasCancelRecord() && rec.kind == success:
 		c.result = rec
-	case c.hasCancel() && rec.kind.isOutcome():
+	case c.hasCancelRecord() && rec.kind.isOutcome():
 		c.failures = append(c.failures, rec)
 	default:
 		c.apply(rec, position)
@@ -68,9 +68,9 @@ func (s *scope) outcomeBefore(m moment) *stepCall {
 // isCancelled reports whether the step was cancelled in either way.
 func (c *stepCall) isCancelled() bool { return c.cancel != nil }
 
-// hasCancel reports whether the step was cancelled in the first way, with a record of the cancel. A host that replays this record waits
+// hasCancelRecord reports whether the step was cancelled in the first way, with a record of the cancel. A host that replays this record waits
 // until the program cancels the step again.
-func (c *stepCall) hasCancel() bool { return c.cancel != nil && c.cancel.kind == cancel }
+func (c *stepCall) hasCancelRecord() bool { return c.cancel != nil && c.cancel.kind == cancel }
 
 // mayBeCancelledBy reports whether a failure can have caused the cancel of the step. firstFailure is the first failure in the
 // step's own scope. outerFailure is the position of a failure in a scope around it.
@@ -80,7 +80,7 @@ func (c *stepCall) mayBeCancelledBy(firstFailure moment, outerFailure int) bool 
 		return false
 	case c.ended.position > outerFailure: // the step ended after the outer failure
 		return true
-	case c.hasCancel(): // the record of the cancel says when it came
+	case c.hasCancelRecord(): // the record of the cancel says when it came
 		return c.ended.after(firstFailure)
 	}
 	// A Go context was cancelled. The failure of the step can be stored much later, so its position does not say when. Look at

@@ -93,7 +93,7 @@ func (history *chainHistory) undo(r *Run, stalled bool) {
 		if len(causes) == 0 {
 			// The exception names no step, so guess one. If a forced retry follows a stalled one, a failure of any kind can be
 			// the cause.
-			causes = agent.hiddenCause(*history.thrown, stalled && history.note.Forced)
+			causes = agent.guessCause(*history.thrown, stalled && history.note.Forced)
 		}
 	}
 	history.failure = scopeFailure{}
@@ -103,7 +103,7 @@ func (history *chainHistory) undo(r *Run, stalled bool) {
 	history.plan.undo(agent, causes, never.position)
 	// After a timeout, the causes are the steps that it has cut off: the open ones, except those that have lost a race (outrun).
 	if r.TimedOut {
-		history.failure.causes = slices.DeleteFunc(agent.openSteps(), func(name string) bool { return slices.Contains(history.plan.report.outrun, name) })
+		history.failure.causes = slices.DeleteFunc(agent.openSteps(), func(name string) bool { return slices.Contains(history.plan.report.raceLosers, name) })
 	}
 	// A tool call whose outcome is undone no longer has a result.
 	for _, rec := range history.records {

@@ -64,10 +64,10 @@ func (s *scope) causes(e exception) (causes []*stepCall) {
 	return s.lastFailed(func(c *stepCall) bool { return c.thrown().text != "" && strings.Contains(e.text, c.thrown().text) })
 }
 
-// hiddenCause guesses the cause if the exception neither names nor quotes a step: the agent has probably caught the last failure, and
+// guessCause guesses the cause if the exception neither names nor quotes a step: the agent has probably caught the last failure, and
 // thrown its own exception. A failed tool does not count, because the model got that failure as a result. With anyFailure, every
 // failure counts that the agent has seen. The result has at most one step.
-func (s *scope) hiddenCause(e exception, anyFailure bool) []*stepCall {
+func (s *scope) guessCause(e exception, anyFailure bool) []*stepCall {
 	return s.lastFailed(func(c *stepCall) bool {
 		// The agent has not seen the failure of a step that it has cancelled, or that it has given up after a lost race.
 		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.isGivenUp()

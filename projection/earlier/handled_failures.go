@@ -71,17 +71,17 @@ func (p *scopeProgress) classifyHandled(step *stepCall) stepClass {
 }
 
 // classifyCancelled classifies a cancelled step. It can have lost a race to the step whose outcome came before the cancel.
-// hasCancel says that the cancel has a record of its own, so that its moment is known.
+// hasCancelRecord says that the cancel has a record of its own, so that its moment is known.
 func (p *scopeProgress) classifyCancelled(step *stepCall) stepClass {
 	winner := step.cancelledAfter
 	hasRaced := winner.hasSucceeded() && !step.called.after(winner.ended)
 	switch {
 	case !hasRaced:
 		return runAgain
-	case step.hasCancel() && p.lastCall.after(step.ended):
+	case step.hasCancelRecord() && p.lastCall.after(step.ended):
 		return lostRace
 	// The step's Go context was cancelled. Its record does not say whether the last call came after that.
-	case !step.hasCancel() && p.lastCall.after(winner.ended):
+	case !step.hasCancelRecord() && p.lastCall.after(winner.ended):
 		return probablyHandled
 	}
 	return runAgain

@@ -57,7 +57,7 @@ func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return history.plan.report.outrun, nil
+	return history.plan.report.raceLosers, nil
 }
 
 // PlanRetry returns what the RUN_STARTED of a new retry needs. id is the retry's run id, and note has its options. causes are

@@ -18,9 +18,9 @@ import "github.com/runlog/runlog/event"
 
 // undoReport says what a retry does with the steps that did not succeed.
 type undoReport struct {
-	continued []string          // the steps that run again, or go on
-	outrun    []string          // the steps without an outcome that have lost a race, or may have
-	doubts    event.RetryDoubts // the steps that stay only by a guess
+	continued  []string          // the steps that run again, or go on
+	raceLosers []string          // the steps without an outcome that have lost a race, or may have
+	doubts     event.RetryDoubts // the steps that stay only by a guess
 }
 
 // addScope adds the steps that one function has called: the agent, or the function of a step. note has the retry's options.
@@ -42,16 +42,16 @@ func (r *undoReport) addScope(s *scope, reruns *reruns, note event.RetryNote) {
 // addStep adds a step to the lists that apply. isChosen says that it is among the [reruns].
 func (r *undoReport) addStep(step *stepCall, class stepClass, isChosen, retryKept bool) {
 	// A step that the program has cancelled does not count as one with a failure of its own.
-	hasFailure := step.failed() && !step.hasCancel()
+	hasFailure := step.failed() && !step.hasCancelRecord()
 	// The retry lets this loser of a race go on. Whether the program cancels it again shows only in the replay.
-	mayBeCancelledAgain := class == lostRace && isChosen && step.hasCancel()
+	mayBeCancelledAgain := class == lostRace && isChosen && step.hasCancelRecord()
 	switch {
 	case isChosen && (hasFailure || class == runAgain || class == failureHandled):
 		r.continued = append(r.continued, step.name)
 	case class == probablyHandled || mayBeCancelledAgain:
 		r.addGuess(step.name, hasFailure, retryKept)
 	case class == lostRace && step.isOpen():
-		r.outrun = append(r.outrun, step.name)
+		r.raceLosers = append(r.raceLosers, step.name)
 	}
 }
 
@@ -64,7 +64,7 @@ func (r *undoReport) addGuess(name string, hasFailure, retryKept bool) {
 	case hasFailure:
 		r.doubts.Failed = append(r.doubts.Failed, name)
 	default:
-		r.outrun = append(r.outrun, name)
+		r.raceLosers = append(r.raceLosers, name)
 		r.doubts.Open = append(r.doubts.Open, name)
 	}
 }

@@ -37,7 +37,7 @@ type scopeProgress struct {
 // progressOf collects what the function of s has done.
 func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgress {
 	p := &scopeProgress{
-		note: note, causes: causes, ranInParallel: s.overlapping(),
+		note: note, causes: causes, ranInParallel: s.overlappingSteps(),
 		followedByCall: map[*stepCall]bool{}, followedByCancel: map[*stepCall]bool{}, firstTimeouts: map[int]moment{},
 	}
 	for _, step := range s.calls {
@@ -83,8 +83,8 @@ func (p *scopeProgress) hasReactedTo(step *stepCall) bool {
 	return p.note.ByCancel && (p.followedByCall[step] || p.followedByCancel[step])
 }
 
-// overlapping returns the steps that were open together with another one. Waits for a time and optional steps do not count.
-func (s *scope) overlapping() map[*stepCall]bool {
+// overlappingSteps returns the steps that were open together with another one. Waits for a time and optional steps do not count.
+func (s *scope) overlappingSteps() map[*stepCall]bool {
 	calls := slices.DeleteFunc(slices.Clone(s.calls), func(c *stepCall) bool { return !c.isRequired || c.isWait })
 	slices.SortFunc(calls, func(a, b *stepCall) int { return a.called.position - b.called.position })
 	overlaps := map[*stepCall]bool{}

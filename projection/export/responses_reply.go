@@ -113,7 +113,7 @@ func (c builtInCalls) complete(reply *originalReply) {
 			continue
 		}
 		keptIDs[cmp.Or(id, text(item, "id"))] = true
-		if c.isOpen(item) {
+		if c.needsResult(item) {
 			// If an earlier call in the prompt has the same id, this call takes the id of its exchange instead.
 			if c.inPrompt[id] {
 				item = withText(item, pairField(item), exchanges[id].id)
@@ -139,7 +139,7 @@ func (c builtInCalls) complete(reply *originalReply) {
 func (c builtInCalls) usableItems(items []json.RawMessage, exchanges map[string]exchange) []json.RawMessage {
 	return slices.DeleteFunc(slices.Clone(items), func(item json.RawMessage) bool {
 		e, hasExchange := exchanges[text(item, pairField(item))]
-		return canExpire(item) || c.isOpen(item) && (!hasExchange || outputFor(item, e) == nil)
+		return canExpire(item) || c.needsResult(item) && (!hasExchange || outputFor(item, e) == nil)
 	})
 }
 
@@ -151,8 +151,8 @@ func (c builtInCalls) isOrphan(item json.RawMessage, callID string, lacksNeighbo
 	return lacksNeighbours
 }
 
-// isOpen reports whether an item is the call of a built-in tool that needs a result from the program.
-func (c builtInCalls) isOpen(item json.RawMessage) bool {
+// needsResult reports whether an item is the call of a built-in tool that needs a result from the program.
+func (c builtInCalls) needsResult(item json.RawMessage) bool {
 	return !isFunctionCall(item) && !c.hasResult[text(item, pairField(item))]
 }
 

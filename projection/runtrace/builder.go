@@ -178,7 +178,7 @@ func (b *Builder) runSpan(parent traceparent.SpanID) Span {
 	if failure != nil {
 		// "_OTHER" is OpenTelemetry's value for an error without a known type.
 		s.fail(cmp.Or(b.failure, failure.Code, "_OTHER"))
-		b.texts.setMessage(&s, failure.Message)
+		b.texts.setErrorMessage(&s, failure.Message)
 	}
 	b.texts.setConversation(&s, result, b.run.Status)
 	return s

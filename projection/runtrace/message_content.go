@@ -163,8 +163,8 @@ func (t *spanTexts) setMessages(s *Span, key string, messages []message) {
 	}
 }
 
-// setMessage sets the error message of a failed span. It may be four times as long as a name.
-func (t *spanTexts) setMessage(s *Span, text string) {
+// setErrorMessage sets the error message of a failed span. It may be four times as long as a name.
+func (t *spanTexts) setErrorMessage(s *Span, text string) {
 	if t != nil {
 		s.Message = cut(text, 4*maxNameBytes)
 	}
@@ -212,7 +212,7 @@ func (t *spanTexts) setConversation(s *Span, result []byte, status event.Status)
 	reason := "stop"
 	if status == event.StatusFailed || status == event.StatusLost {
 		reason = "error"
-		t.setMessage(s, cmp.Or(t.failure, s.Message))
+		t.setErrorMessage(s, cmp.Or(t.failure, s.Message))
 	}
 	if t.reply != nil {
 		t.setMessages(s, "gen_ai.output.messages", []message{{"assistant", []part{textPart(t.reply.String())}, reason}})

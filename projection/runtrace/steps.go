@@ -223,7 +223,7 @@ func (b *Builder) setOutcome(s *Span, st *step, n int) string {
 	case failure != nil:
 		// "_OTHER" is OpenTelemetry's value for an error of unknown type.
 		s.fail(cmp.Or(code, textIn(cause, "code"), textIn(cause, "name"), "_OTHER"))
-		b.texts.setMessage(s, textOf(failure))
+		b.texts.setErrorMessage(s, textOf(failure))
 		return "failed"
 	case scan.Member(a.outcome, "cancelled") != nil:
 		return "cancelled"

@@ -120,7 +120,7 @@ func pieceEnd(text []byte, from int) int {
 // caseless match of the Unicode Standard, section 3.13.
 func appendPiece(out, piece []byte) []byte {
 	// From the inside out: decompose, fold the case, replace typographic characters, merge the Turkish i's, and compose again.
-	folded := norm.NFKC.Bytes(dropDots(bytes.Map(typed, caseFold.Bytes(norm.NFKD.Bytes(piece)))))
+	folded := norm.NFKC.Bytes(dropDots(bytes.Map(keyboardForm, caseFold.Bytes(norm.NFKD.Bytes(piece)))))
 	for _, r := range string(folded) {
 		if !unicode.IsSpace(r) {
 			out = utf8.AppendRune(out, unicode.ToLower(r)) // ToLower is for Cherokee, whose two cases Fold only swaps
@@ -131,8 +131,8 @@ func appendPiece(out, piece []byte) []byte {
 	return out
 }
 
-// typed returns the character that people type for r, or -1 if they do not see r.
-func typed(r rune) rune {
+// keyboardForm returns the character that people type for r, or -1 if they do not see r.
+func keyboardForm(r rune) rune {
 	switch r {
 	case '‘', '’', '‚', '‛', '‹', '›', 'ʼ', '′':
 		return '\''

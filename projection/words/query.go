@@ -37,7 +37,7 @@ func Parse(query string) (*Query, error) {
 	}
 	q := new(Query)
 	// typed turns typographic quotes into those of a keyboard, so that they also enclose a phrase.
-	for i, part := range strings.Split(strings.Map(typed, query), `"`) {
+	for i, part := range strings.Split(strings.Map(keyboardForm, query), `"`) {
 		terms := []string{part}
 		if i%2 == 0 { // outside of quotes
 			terms = strings.Fields(part)

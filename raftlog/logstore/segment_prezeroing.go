@@ -72,13 +72,13 @@ type segmentFile struct {
 	size    int64 // the preallocated size. It never grows here
 	zeroed  int64 // everything before this offset was written once
 	created bool  // by this process, so there is nothing after the last write
-	// first is the sync that a new file needs once, for its metadata and its directory. nil: it was done.
-	first func() error
+	// firstSync is the sync that a new file needs once, for its metadata and its directory. nil: it was done.
+	firstSync func() error
 }
 
 // newSegmentFile wraps f. firstSync is nil, unless this process has created the file.
 func newSegmentFile(f osFile, size int64, firstSync func() error) *segmentFile {
-	return &segmentFile{osFile: f, size: size, created: firstSync != nil, first: firstSync}
+	return &segmentFile{osFile: f, size: size, created: firstSync != nil, firstSync: firstSync}
 }
 
 var zeros [zeroAhead]byte
@@ -122,12 +122,12 @@ func (f *segmentFile) zero(from, to, step int64) error {
 
 // Sync makes all writes durable.
 func (f *segmentFile) Sync() error {
-	if f.first == nil {
+	if f.firstSync == nil {
 		return durable.SyncData(f.osFile)
 	}
-	if err := f.first(); err != nil {
+	if err := f.firstSync(); err != nil {
 		return err
 	}
-	f.first = nil
+	f.firstSync = nil
 	return nil
 }

@@ -113,7 +113,7 @@ func (m *Matching) Campaign() {
 // match returns the message without the entries in the removed part of the log, and with a commit index that is not beyond
 // the message's last entry.
 func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	removedUpTo := m.removed(a)
+	removedUpTo := m.compactedUpTo(a)
 	last := lastIndex(a)
 	if removedUpTo == 0 && a.LeaderCommitIndex <= last {
 		return a
@@ -129,9 +129,9 @@ func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesReques
 	return &adjusted
 }
 
-// removed returns the index up to which a snapshot has replaced the log, if the entry before the message is in that part.
+// compactedUpTo returns the index up to which a snapshot has replaced the log, if the entry before the message is in that part.
 // Otherwise it returns 0, and Raft itself compares the message with the log.
-func (m *Matching) removed(a *raft.AppendEntriesRequest) uint64 {
+func (m *Matching) compactedUpTo(a *raft.AppendEntriesRequest) uint64 {
 	if a.PrevLogEntry == 0 {
 		return 0
 	}

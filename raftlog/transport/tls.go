@@ -55,7 +55,7 @@ type tlsLayer struct {
 // tlsConn is a connection to a node that has shown its certificate.
 type tlsConn struct {
 	*tls.Conn
-	by *tlsLayer // the layer that tracks this connection
+	layer *tlsLayer // the layer that tracks this connection
 }
 
 // newTLSLayer returns nil if connections are plain.
@@ -73,16 +73,16 @@ func NodeOf(c net.Conn) string {
 		c = d.Conn
 	}
 	if s, ok := c.(*tlsConn); ok {
-		return s.by.Certificates.NodeOf(s.ConnectionState())
+		return s.layer.Certificates.NodeOf(s.ConnectionState())
 	}
 	return ""
 }
 
 // Close implements net.Conn.
 func (c *tlsConn) Close() error {
-	c.by.mu.Lock()
-	delete(c.by.open, c)
-	c.by.mu.Unlock()
+	c.layer.mu.Lock()
+	delete(c.layer.open, c)
+	c.layer.mu.Unlock()
 	return c.Conn.Close()
 }
 

@@ -77,7 +77,7 @@ func Create(r Request) (*Result, error) {
 	case r.NewRoot:
 		result.RootStep = o.replaceKey()
 	default:
-		result.RootStep = o.step()
+		result.RootStep = o.lastStep()
 	}
 	o.CA = cas.certificates()
 	result.Until, result.CAUntil = r.Now.Add(nodeLife), cas[0].cert.NotAfter

@@ -45,7 +45,7 @@ func decodeOperator(file []byte) (*operator, error) {
 // creates the new key, so that the nodes learn it. Step 2 gives it to the clients. Step 3 makes the nodes forget the old key.
 func (o *operator) replaceKey() int {
 	// Each case names the last step that was done, and does the following one.
-	switch o.step() {
+	switch o.lastStep() {
 	case 1:
 		o.OldKey, _ = publicLine(o.Key)
 		o.Key, o.NextKey = o.NextKey, ""
@@ -59,8 +59,8 @@ func (o *operator) replaceKey() int {
 	}
 }
 
-// step returns the last step that was done, or 0 if no root key is being replaced.
-func (o *operator) step() int {
+// lastStep returns the last step that was done, or 0 if no root key is being replaced.
+func (o *operator) lastStep() int {
 	switch {
 	case o.NextKey != "":
 		return 1

@@ -27,11 +27,11 @@ import (
 // collector sends spans with OTLP over HTTP. It implements otlptrace.Client. docs/adr/0018-libraries.md says why it is not
 // OpenTelemetry's own client.
 type collector struct {
-	url    *url.URL // only its host may be logged: the other parts can have secrets
-	header http.Header
-	http   http.Client
-	open   context.Context // ends when the tracer is closed, and with it all attempts
-	logger *slog.Logger
+	url      *url.URL // only its host may be logged: the other parts can have secrets
+	header   http.Header
+	http     http.Client
+	lifetime context.Context // ends when the tracer is closed, and with it all attempts
+	logger   *slog.Logger
 	// busyUntil is the end of the last Retry-After, in Unix milliseconds.
 	busyUntil atomic.Int64
 }
@@ -68,13 +68,13 @@ func newCollector(open context.Context, base string, logger *slog.Logger) (*coll
 		return nil, err
 	}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, ForceAttemptHTTP2: true, TLSHandshakeTimeout: retryFor, IdleConnTimeout: time.Minute}
-	client := http.Client{Transport: transport, Timeout: timeoutSetting(), CheckRedirect: keepSpans}
-	return &collector{open: open, url: u, header: header, http: client, logger: logger}, nil
+	client := http.Client{Transport: transport, Timeout: timeoutSetting(), CheckRedirect: followOnlyPOST}
+	return &collector{lifetime: open, url: u, header: header, http: client, logger: logger}, nil
 }
 
-// keepSpans follows only redirects that send the body again, and stops after 10 requests, as net/http does. The 200 of a login
+// followOnlyPOST follows only redirects that send the body again, and stops after 10 requests, as net/http does. The 200 of a login
 // page must not count as an export.
-func keepSpans(next *http.Request, earlier []*http.Request) error {
+func followOnlyPOST(next *http.Request, earlier []*http.Request) error {
 	if next.Method != http.MethodPost || len(earlier) >= 10 {
 		return http.ErrUseLastResponse
 	}
@@ -137,7 +137,7 @@ func (c *collector) deliver(ctx context.Context, data *otlp.TracesData) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(retryFor, c.http.Timeout))
 	defer cancel()
-	defer context.AfterFunc(c.open, cancel)()
+	defer context.AfterFunc(c.lifetime, cancel)()
 	// This is the error if the time ends before the first attempt, because the collector has asked for a longer pause.
 	err = errors.New("the time of its Retry-After has not come")
 	for pause := time.Duration(0); !errors.Is(err, errRejected); pause = min(max(2*pause, firstPause), longestPause) {

@@ -57,7 +57,7 @@ type exporter struct {
 	Runs
 	reader     runReader
 	checkpoint *exportCheckpoint
-	to         *collector
+	collector  *collector
 	resource   *resource.Resource
 	share      func(next event.Offset) // tells the other nodes the checkpoint
 	logger     *slog.Logger
@@ -81,7 +81,7 @@ func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 	}
 	// The last two values of runReader are the maximum length of an attribute, and an empty cache of calling runs.
 	e := &exporter{
-		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, checkpoint: &t.checkpoint, to: t.collector,
+		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, checkpoint: &t.checkpoint, collector: t.collector,
 		resource: &resource.Resource{Attributes: encodeAttributes(service)}, share: t.shareExported, logger: t.logger,
 		exported: prometheus.NewCounter(prometheus.CounterOpts{Name: "runlog_traces_exported_runs_total", Help: "Runs whose spans the collector has accepted."}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -193,7 +193,7 @@ func (e *exporter) advance(to event.Offset) {
 func (e *exporter) send(ctx context.Context, runs [][]*otlp.Span) error {
 	var rejection error
 	lost := map[*otlp.Span]bool{}
-	err := e.to.upload(ctx, e.resource, slices.Concat(runs...), func(spans []*otlp.Span, why error) {
+	err := e.collector.upload(ctx, e.resource, slices.Concat(runs...), func(spans []*otlp.Span, why error) {
 		rejection = why
 		for _, s := range spans {
 			lost[s] = true

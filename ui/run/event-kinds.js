@@ -20,7 +20,7 @@ export const isStepRecord = (e) => e.type === "RAW" && e.source === "runlog.reco
  * such as "time" or "message". For any other event, it returns undefined.
  * @param {Event} e
  */
-export const waitIn = (e) =>
+export const waitReason = (e) =>
   e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
 
 /**
@@ -29,7 +29,7 @@ export const waitIn = (e) =>
  * @param {Event} e
  * @returns {Message[]}
  */
-export const takenIn = (e) =>
+export const takenMessages = (e) =>
   e.type === "CUSTOM" && e.name === "runlog.taken" && Array.isArray(e.value?.messages)
     ? e.value.messages.filter((m) => m?.role === "user")
     : [];

@@ -1,6 +1,6 @@
 // Describes an event in one line, for its row in the tab "Events".
 import { awaited } from "../wait-status.js";
-import { waitIn, withdraws } from "./event-kinds.js";
+import { waitReason, withdraws } from "./event-kinds.js";
 
 /** @import { Event } from "../types.d.ts" */
 
@@ -10,7 +10,7 @@ const maxLength = 160;
 export function eventSummary(e) {
   // An event can withdraw a message or a tool call, which removes it from the transcript.
   if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, maxLength);
-  const waitsFor = waitIn(e);
+  const waitsFor = waitReason(e);
   if (waitsFor) return `waits for ${awaited(waitsFor)}`.slice(0, maxLength);
   return String(nameIn(e) ?? contentIn(e) ?? e.toolCallId ?? e.messageId ?? "").slice(0, maxLength);
 }

@@ -15,7 +15,7 @@ export const allMessages = 1_000_000;
  * @param {number} offset
  * @param {string | null} wanted the id of a message
  */
-export async function momentWith(id, offset, wanted) {
+export async function momentWithMessage(id, offset, wanted) {
   for (let maxMessages = initialMessages; ; maxMessages = Math.min(allMessages, 8 * maxMessages)) {
     const moment = await momentAt(id, offset, maxMessages);
     // The number of messages from the wanted one to the end. It is undefined if more must be loaded to find that one.

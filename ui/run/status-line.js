@@ -2,7 +2,7 @@
 import { duration } from "../text/format.js";
 import { isRunning } from "./tool-call.js";
 import { whyItStopped } from "./stop-reason.js";
-import { lasted } from "./imported-times.js";
+import { durationOf } from "./imported-times.js";
 import { liveActivity, pastActivity } from "./activity-sentence.js";
 
 /** @import { Run } from "../types.d.ts" */
@@ -62,7 +62,7 @@ function errorText({ error }, explained) {
 /** @param {Run} run that has ended */
 function endText(run) {
   const verb = endVerb(run.status);
-  const ms = lasted(run, run.updatedAt);
+  const ms = durationOf(run, run.updatedAt);
   return ms === undefined ? `${verb}.` : `${verb} after ${duration(ms)}.`;
 }
 

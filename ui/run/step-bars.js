@@ -8,7 +8,7 @@ import { stepNamer } from "./step-names.js";
 /** @import { NamedCall, Step } from "../types.d.ts" */
 /** @import { Scale } from "./timeline-scale.js" */
 /** @import { Span } from "./step-attempts.js" */
-/** @import { Branch } from "./step-data.js" */
+/** @import { StepNode } from "./step-data.js" */
 
 /**
  * @typedef {object} Bar it stands for one step, or for several short ones
@@ -36,7 +36,7 @@ export function arrangeSteps(steps, scale, until) {
   /** @type {Bar[][]} */
   const rows = [];
   /**
-   * @param {Branch} branch
+   * @param {StepNode} branch
    * @param {number} top the first row to try
    */
   const addBar = ({ step, children }, top) => {

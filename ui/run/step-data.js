@@ -6,7 +6,7 @@ import { isWait } from "./step-attempts.js";
 
 /** @import { Run, Step, StepsResponse } from "../types.d.ts" */
 
-/** @typedef {{step: Step, depth: number, children: Branch[]}} Branch a step with the steps inside it */
+/** @typedef {{step: Step, depth: number, children: StepNode[]}} StepNode a step with the steps inside it */
 
 /** @type {StepsResponse} */
 export const noSteps = { steps: [] };
@@ -117,9 +117,9 @@ function stepAt(step, time) {
  * @param {Step[]} steps parents before their children
  */
 export function treeOf(steps) {
-  /** @type {Map<string | undefined, Branch>} */
+  /** @type {Map<string | undefined, StepNode>} */
   const byName = new Map();
-  /** @type {Branch[]} */
+  /** @type {StepNode[]} */
   const roots = [];
   for (const step of steps) {
     const parent = byName.get(step.parent);

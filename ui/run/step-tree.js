@@ -12,7 +12,7 @@ import { stepDetails } from "./step-details.js";
 
 /** @import { Drawn, ModelInstructions, NamedCall, Step } from "../types.d.ts" */
 /** @import { Outline } from "./timeline-data.js" */
-/** @import { Branch } from "./step-data.js" */
+/** @import { StepNode } from "./step-data.js" */
 
 /**
  * @typedef {object} StepTreeProps
@@ -68,7 +68,7 @@ export class StepTree {
 
   /**
    * Returns the newest steps, and earlier ones back to the open step.
-   * @param {Branch[]} all
+   * @param {StepNode[]} all
    * @param {string | null} picked
    */
   #newestRows(all, picked) {
@@ -105,7 +105,7 @@ function matchingBranches({ steps, find, told }, nameOf) {
     const texts = [nameOf(step), step.name, statusOf(step), result, step.error, instructions, ...models(step)];
     return texts.join("\n").toLowerCase().includes(wanted);
   };
-  /** @type {(branch: Branch) => Branch[]} */
+  /** @type {(branch: StepNode) => StepNode[]} */
   const flatten = (branch) => {
     const inner = branch.children.flatMap(flatten);
     return inner.length > 0 || !wanted || matches(branch.step) ? [branch, ...inner] : [];
@@ -127,7 +127,7 @@ function itemDrawer(props, nameOf) {
     const tool = calls.get(steps.find((step) => step.name === name)?.toolCallId ?? "");
     return tool ? `${tool.name} (${name})` : withoutHashes(name);
   };
-  return (/** @type {Branch} */ { step, depth }) => {
+  return (/** @type {StepNode} */ { step, depth }) => {
     const spans = spansOf(step, now).map((span) => ({
       ...span,
       host: span.attempt.host ?? outline?.epochs.find((e) => e.epoch === span.attempt.epoch)?.holder,

@@ -3,7 +3,7 @@
 //   - `epochs`: when each host began to write. The epoch rises each time a host acquires the run.
 //   - `activity`: the bursts, which are groups of events that arrived close together.
 //   - `messages`: when each message was written, and whether it was withdrawn (removed from the transcript).
-import { takenIn, waitIn, withdraws } from "./event-kinds.js";
+import { takenMessages, waitReason, withdraws } from "./event-kinds.js";
 
 /** @import { MessageTiming, OutlineResponse, Record, Run } from "../types.d.ts" */
 
@@ -51,7 +51,7 @@ export class Outline {
   /** @param {Record} record */
   #addToEpochs({ offset, epoch, time, event }) {
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
-    const waitsFor = waitIn(event);
+    const waitsFor = waitReason(event);
     if (waitsFor) Object.assign(this.epochs[this.epochs.length - 1], { waitsFor, waitOffset: offset, waitAt: time });
   }
 
@@ -59,7 +59,7 @@ export class Outline {
   #addToMessages({ offset, time, event }) {
     const timing = { startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time };
     // One event can bring several messages of the user, which the agent has taken from the thread's queue.
-    for (const { id, role } of takenIn(event)) {
+    for (const { id, role } of takenMessages(event)) {
       if (!this.#byId.has(id)) this.#begin({ messageId: id, role, ...timing });
     }
     const { messageId } = event;

@@ -22,7 +22,7 @@ import { noSteps, stepsOf } from "./step-data.js";
 import { earlierCalls } from "./step-names.js";
 import { StepTree } from "./step-tree.js";
 import { interceptMomentLinks, readAddress, writeAddress } from "./view-address.js";
-import { allMessages, initialMessages, momentWith } from "./first-moment.js";
+import { allMessages, initialMessages, momentWithMessage } from "./first-moment.js";
 import { logOnly, OnDemandData } from "./on-demand-data.js";
 
 /** @import { Frame, Run, StepsResponse } from "../types.d.ts" */
@@ -42,7 +42,7 @@ export async function open(frame) {
   if (at !== null && at > run.tail)
     throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
   const [moment, steps] = await Promise.all([
-    momentWith(id, at ?? run.tail, frame.query.get("message")),
+    momentWithMessage(id, at ?? run.tail, frame.query.get("message")),
     stepsOf(run).catch(() => undefined),
   ]);
   const view = new RunView(frame, run, moment, at, steps);

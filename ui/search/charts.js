@@ -10,7 +10,7 @@ const thinnest = 0.6;
  * @param {{[kind: string]: number}} parts
  * @param {number} fullSum the sum that fills the whole width
  */
-export function stack(parts, fullSum) {
+export function stackedBar(parts, fullSum) {
   const nonEmptyParts = Object.entries(parts).filter(([, n]) => n > 0);
   const words = nonEmptyParts.map(([kind, n]) => `${n} ${kind}`).join(", ") || "none";
   const widths = nonEmptyParts.map(([, n]) => Math.max(thinnest, (100 * n) / fullSum));
@@ -38,7 +38,7 @@ export const legend = (kinds, label = (kind) => kind) =>
 const marks = [1, 10, 100, 1000, 10_000, 60_000, 600_000, 3_600_000, 86_400_000];
 
 /** A logarithmic scale of durations: one tool takes milliseconds, and another one takes minutes. */
-export class Durations {
+export class DurationScale {
   /** @param {number[]} times in ms, all that the scale must have */
   constructor(times) {
     const shortest = times.reduce((a, b) => Math.min(a, b), Infinity);

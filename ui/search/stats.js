@@ -6,7 +6,7 @@ import { figure } from "../list-cells.js";
 import { count, dateAndTime, number, percent, short } from "../text/format.js";
 import { sumOf } from "../token-counts.js";
 import { awaited } from "../wait-status.js";
-import { legend, stack } from "./charts.js";
+import { legend, stackedBar } from "./charts.js";
 import { Filters, ofEvents } from "./filters.js";
 import { ToolTable } from "./tool-table.js";
 import { tokenTable } from "./token-table.js";
@@ -121,7 +121,7 @@ function statuses(stats) {
     present.map(([status]) => status),
     label,
   );
-  const statusBar = stack(
+  const statusBar = stackedBar(
     Object.fromEntries(present),
     sum(present, ([, n]) => n),
   );

@@ -17,7 +17,7 @@ const metadataIn = (query) => new URLSearchParams([...query].filter(([name]) => 
  * In a list of runs that is filtered by metadata, the link to the list of threads with the same metadata.
  * @param {URLSearchParams} query
  */
-export const toThreads = (query) =>
+export const threadsLink = (query) =>
   metadataIn(query).size === 0
     ? nothing
     : html`<p class="filter"><a href="/ui/threads?${metadataIn(query)}">The threads of these runs</a></p>`;

@@ -1,7 +1,7 @@
 // The table of tokens in the view "Tools and tokens", with a row for each model.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { number } from "../text/format.js";
-import { highest, legend, stack } from "./charts.js";
+import { highest, legend, stackedBar } from "./charts.js";
 
 /** @import { Usage } from "../types.d.ts" */
 
@@ -32,7 +32,7 @@ const totalTokens = (usage) => usage.inputTokens + usage.outputTokens;
 function modelRow({ model, provider, inputTokens, outputTokens, cachedInputTokens }, most, hasCachedColumn) {
   const cached = cachedInputTokens ?? 0;
   // `inputTokens` includes the cached tokens, which the bar shows as a part of their own.
-  const bar = stack(
+  const bar = stackedBar(
     { ...(cached > 0 && { cached }), input: Math.max(0, inputTokens - cached), output: outputTokens },
     most,
   );

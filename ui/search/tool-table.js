@@ -2,7 +2,7 @@
 // it took.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { duration, number, percent } from "../text/format.js";
-import { Durations, highest, legend, stack } from "./charts.js";
+import { DurationScale, highest, legend, stackedBar } from "./charts.js";
 
 /** @import { Frame, ToolStats } from "../types.d.ts" */
 /** @import { Filters } from "./filters.js" */
@@ -42,7 +42,7 @@ export class ToolTable {
     const value = orders[this.#order];
     const visibleTools = tools.toSorted((a, b) => value(b) - value(a)).slice(0, this.#maxRows);
     const most = highest(tools, (t) => t.calls);
-    const scale = new Durations(tools.flatMap((t) => [t.p50Ms, t.p99Ms]).filter((ms) => typeof ms === "number"));
+    const scale = new DurationScale(tools.flatMap((t) => [t.p50Ms, t.p99Ms]).filter((ms) => typeof ms === "number"));
     const showAll = () => {
       this.#maxRows = Infinity;
       this.frame.draw();
@@ -70,10 +70,10 @@ export class ToolTable {
   /**
    * @param {ToolStats} t
    * @param {number} most the highest number of calls
-   * @param {Durations} scale
+   * @param {DurationScale} scale
    */
   #row(t, most, scale) {
-    const bar = stack(
+    const bar = stackedBar(
       { "not failed": t.calls - t.failed - t.interrupted, failed: t.failed, interrupted: t.interrupted },
       most,
     );

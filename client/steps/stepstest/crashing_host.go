@@ -63,7 +63,7 @@ func (t *trial) startHost() (*host, error) {
 		}
 		h.served.Go(func() {
 			if err := serving.Serve(h.life, t.test.cluster.Client, agent); err != nil {
-				t.change(func() { t.broken = err })
+				t.change(func() { t.serveErr = err })
 			}
 		})
 	}

@@ -139,7 +139,7 @@ func (c *crashTest) checkStatus(last runReport) error {
 
 // tryPoints tries several points at once. It returns the error of the earliest one that fails.
 func (c *crashTest) tryPoints() (points int, err error) {
-	newIdentifier, ids := c.counter(), []pointID{}
+	newIdentifier, ids := c.pointIDFactory(), []pointID{}
 	identify := newIdentifier()
 	for _, p := range c.first.points {
 		ids = append(ids, identify(p))
@@ -200,11 +200,11 @@ type pointID struct {
 	nth int
 }
 
-// counter returns a factory. Each call of the factory gives the function that numbers the points of one trial.
+// pointIDFactory returns a factory. Each call of the factory gives the function that numbers the points of one trial.
 //
 // The name of a step can contain an id that is new in each trial. So a name is part of a point's id only if both undisturbed
 // trials have it. All other steps share the name "?".
-func (c *crashTest) counter() func() func(point) pointID {
+func (c *crashTest) pointIDFactory() func() func(point) pointID {
 	inSecond := map[site]bool{}
 	for _, p := range c.second.points {
 		inSecond[p.site] = true

@@ -84,5 +84,5 @@ func (h history) culprit(during []*call) (name string) {
 	return name
 }
 
-// interrupts reports whether the crash has cut off a step with steps.NoRepeat (Once). Such a step does not run again.
-func (h history) interrupts(c *call) bool { return c.Once && slices.Contains(h.cutOff, c) }
+// isCutOffForGood reports whether the crash has cut off a step with steps.NoRepeat (Once). Such a step does not run again.
+func (h history) isCutOffForGood(c *call) bool { return c.Once && slices.Contains(h.cutOff, c) }

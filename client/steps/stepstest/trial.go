@@ -44,7 +44,7 @@ type trial struct {
 
 	mu       sync.Mutex
 	changes  int                   // counts what has happened, so that a poll can tell whether its view is still current
-	broken   error                 // of Serve
+	serveErr error                 // of Serve
 	failures map[event.RunID]error // the errors of agents, which readers do not get
 	parallel map[event.RunID]bool  // the runs that call steps from goroutines, so that the order can vary
 	keys     []string              // of all steps
@@ -152,7 +152,7 @@ func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
 			continue
 		case !slices.ContainsFunc(r.runs, isOpen) || r.changes == stuck && time.Since(stuckSince) >= stuckAfter:
 			// All runs have ended, or nothing has happened for stuckAfter.
-			return r.runs, t.obstacle(r.runs)
+			return r.runs, t.errorIfStuck(r.runs)
 		case r.changes != stuck:
 			// Nothing is due, but a run is open. Start the time for stuckAfter.
 			stuck, stuckSince = r.changes, time.Now()
@@ -162,7 +162,7 @@ func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
 		case <-time.After(pollEvery):
 		}
 	}
-	return nil, t.endless("It still works after %v, %s.", t.test.Timeout, t.describeOpenSteps())
+	return nil, t.neverEndsError("It still works after %v, %s.", t.test.Timeout, t.describeOpenSteps())
 }
 
 // idleState is a state in which nothing happens before some time has passed.
@@ -180,7 +180,7 @@ func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	}
 	// works has an entry for each run on which the host works now.
 	t.mu.Lock()
-	works, broken := maps.Clone(t.host.works), t.broken
+	works, broken := maps.Clone(t.host.works), t.serveErr
 	r = &idleState{host: t.host, changes: t.changes}
 	t.mu.Unlock()
 	if broken != nil {
@@ -192,7 +192,7 @@ func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	if r.runs, err = t.runs(ctx); err != nil {
 		return nil, err
 	}
-	if moved, err := t.move(ctx, r.runs, works); moved || err != nil {
+	if moved, err := t.advanceRuns(ctx, r.runs, works); moved || err != nil {
 		return nil, err
 	}
 	// The trial is idle if each run on the host only waits, and no message or child has ended its wait. Find the earliest
@@ -257,9 +257,9 @@ func (t *trial) runs(ctx context.Context) (all []event.Run, _ error) {
 	return all, nil
 }
 
-// move does what the runs need from outside, and reports whether one of them is about to change. works has the runs on which
+// advanceRuns does what the runs need from outside, and reports whether one of them is about to change. works has the runs on which
 // the host works. In the loop, "continue" means that a run will not change by itself.
-func (t *trial) move(ctx context.Context, runs []event.Run, works map[event.RunID]*work) (moved bool, err error) {
+func (t *trial) advanceRuns(ctx context.Context, runs []event.Run, works map[event.RunID]*work) (moved bool, err error) {
 	for _, run := range runs {
 		switch {
 		case run.Ended:
@@ -270,7 +270,7 @@ func (t *trial) move(ctx context.Context, runs []event.Run, works map[event.RunI
 			err = t.resumeInterrupts(ctx, run)
 		case run.Lease != nil && run.Lease.State == event.LeaseStateHeld && run.Lease.Holder != t.host.holder:
 			// A late claim has given the run to the dead host.
-			err = t.free(ctx, run)
+			err = t.releaseDeadHostLease(ctx, run)
 		case works[run.RunID] != nil:
 			// The host has the run. If it was cancelled, the host is about to end it.
 			if !run.CancelRequested {
@@ -287,8 +287,8 @@ func (t *trial) move(ctx context.Context, runs []event.Run, works map[event.RunI
 	return moved, err
 }
 
-// free ends the lease of the dead host, as its expiry would.
-func (t *trial) free(ctx context.Context, run event.Run) error {
+// releaseDeadHostLease ends the lease of the dead host, as its expiry would.
+func (t *trial) releaseDeadHostLease(ctx context.Context, run event.Run) error {
 	err := t.client.Release(ctx, run.RunID, run.Epoch, nil)
 	if errors.Is(err, event.ErrRunEnded) || errors.Is(err, event.ErrFenced) {
 		return nil
@@ -326,25 +326,25 @@ func (t *trial) resumeInterrupts(ctx context.Context, run event.Run) error {
 	return t.createRun(ctx, client.NewRun{RunID: id, ThreadID: run.ThreadID, Agent: run.Agent}, map[string]any{"resume": resume})
 }
 
-// obstacle is for a trial in which nothing more will happen. It returns nil if the runs of the tested thread have ended.
+// errorIfStuck is for a trial in which nothing more will happen. It returns nil if the runs of the tested thread have ended.
 // Otherwise the error says what they wait for. A deferred child (DeferOn) may lack an agent, because nobody waits for it.
-func (t *trial) obstacle(runs []event.Run) error {
+func (t *trial) errorIfStuck(runs []event.Run) error {
 	if !slices.ContainsFunc(runs, func(run event.Run) bool { return isOpen(run) && run.ThreadID == t.thread() }) {
 		return nil
 	}
 	for _, run := range runs {
 		if isOpen(run) && t.host.agents[run.Agent] == nil && run.DeferOn == 0 {
-			return t.endless("It waits for a child of the agent %q. Add that to Agents.", run.Agent)
+			return t.neverEndsError("It waits for a child of the agent %q. Add that to Agents.", run.Agent)
 		}
 	}
 	if slices.ContainsFunc(runs, t.hasPendingInterrupts) {
-		return t.endless("It waits for a decision on an interrupt. Set Answer.")
+		return t.neverEndsError("It waits for a decision on an interrupt. Set Answer.")
 	}
-	return t.endless("It waits for a child that cannot begin.")
+	return t.neverEndsError("It waits for a child that cannot begin.")
 }
 
-// endless makes the error for a trial that does not end.
-func (t *trial) endless(format string, args ...any) error {
+// neverEndsError makes the error for a trial that does not end.
+func (t *trial) neverEndsError(format string, args ...any) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	// after is " after a crash …", or empty in a trial without a crash.

@@ -24,7 +24,7 @@ type difference struct{ text, advice string }
 func (c comparison) difference() *difference {
 	// cutOff has the steps that the crash has cut off. The method interrupts tests for NoRepeat, and is not about a run's
 	// interrupts.
-	if slices.ContainsFunc(c.got.cutOff, c.got.interrupts) {
+	if slices.ContainsFunc(c.got.cutOff, c.got.isCutOffForGood) {
 		// The crash has cut off a step with NoRepeat. That step fails, so the runs may differ.
 		return c.afterInterruption()
 	}
@@ -38,7 +38,7 @@ func (c comparison) difference() *difference {
 func (c comparison) afterInterruption() *difference {
 	for _, e := range c.got.effects {
 		// e.during has the steps whose functions ran at the time of the effect.
-		if slices.ContainsFunc(e.during, c.got.interrupts) && len(c.got.keysOf(e.name)) > len(c.want.keysOf(e.name)) {
+		if slices.ContainsFunc(e.during, c.got.isCutOffForGood) && len(c.got.keysOf(e.name)) > len(c.want.keysOf(e.name)) {
 			return &difference{c.counts(e.name, e.line), "The crash has interrupted a step with NoRepeat, and the agent has done " +
 				"its work again. Nobody knows whether such a step had its effect."}
 		}

@@ -37,8 +37,8 @@ type runReport struct {
 	parallel   bool     // its messages have no fixed order
 }
 
-// stored is a run with what [trial.read] has read about it from the cluster.
-type stored struct {
+// storedRun is a run with what [trial.read] has read about it from the cluster.
+type storedRun struct {
 	event.Run
 	input      json.RawMessage // of a child
 	messages   []client.Message
@@ -47,7 +47,7 @@ type stored struct {
 
 // report reads the runs of a trial whose hosts have stopped.
 func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
-	all := make([]stored, len(runs))
+	all := make([]storedRun, len(runs))
 	for i, run := range runs {
 		var err error
 		if all[i], err = t.read(ctx, run); err != nil {
@@ -92,7 +92,7 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 }
 
 // read reads a run with its messages. It adds the interrupts of a run that waits, and the input of a child.
-func (t *trial) read(ctx context.Context, listed event.Run) (s stored, err error) {
+func (t *trial) read(ctx context.Context, listed event.Run) (s storedRun, err error) {
 	if s.Run, err = t.client.Run(ctx, listed.RunID, client.View{}); err != nil {
 		return s, err
 	}
@@ -116,9 +116,9 @@ func (t *trial) read(ctx context.Context, listed event.Run) (s stored, err error
 
 // nameOf returns a name for the run all[at] that is the same in each trial, such as "the run after decision 1" or "the child
 // research with the input {…}". It is empty for the first run.
-func (t *trial) nameOf(all []stored, at int, m mask) string {
+func (t *trial) nameOf(all []storedRun, at int, m mask) string {
 	// thread has the runs of the same thread up to this one. Each run after the first has resumed an interrupt.
-	thread := slices.DeleteFunc(slices.Clone(all[:at+1]), func(s stored) bool { return s.ThreadID != all[at].ThreadID })
+	thread := slices.DeleteFunc(slices.Clone(all[:at+1]), func(s storedRun) bool { return s.ThreadID != all[at].ThreadID })
 	after := ""
 	if len(thread) > 1 {
 		after = fmt.Sprint(" after decision ", len(thread)-1)
@@ -136,7 +136,7 @@ func (t *trial) nameOf(all []stored, at int, m mask) string {
 }
 
 // describe returns what readers see of a run. calls has the function of each tool call.
-func (r *report) describe(s stored, calls map[string]any) runReport {
+func (r *report) describe(s storedRun, calls map[string]any) runReport {
 	one := runReport{status: s.Status, result: r.mask.value(decoded(s.Result))}
 	if s.Error != nil {
 		one.code, one.failure = s.Error.Code, s.Error.Message

@@ -35,7 +35,7 @@ func (rd *ProjectionReader) OfferCheckpointsTo(queue state.Tasks) { rd.checkpoin
 func (rd *ProjectionReader) NearestCheckpoint(runs []*state.RunRead, kind projection.Kind) (int, event.Offset, projection.Fold) {
 	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
 	f.addPrefixes(kind)
-	i, from := f.nearest(kind, runs[len(runs)-1].Run.Tail)
+	i, from := f.restoreNearest(kind, runs[len(runs)-1].Run.Tail)
 	return i, from, f.fold
 }
 

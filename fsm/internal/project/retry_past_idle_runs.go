@@ -31,7 +31,7 @@ func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later
 	}
 	// Retention keeps the children of a failed run for its retry only until the thread continues. So a child that this retry
 	// needs may be gone by now.
-	step, err := rd.stepWithoutChild(log, chain, note)
+	step, err := rd.stepWithLostChild(log, chain, note)
 	if step != "" && err == nil {
 		return &event.NotRetryable{Reason: event.RetryMovedOn, Step: step}
 	}
@@ -60,8 +60,8 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	return idle, err
 }
 
-// stepWithoutChild returns a step whose child the retry needs, and which is deleted or can be forgotten. It is empty if there is none.
-func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
+// stepWithLostChild returns a step whose child the retry needs, and which is deleted or can be forgotten. It is empty if there is none.
+func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
 	// The records do not say which steps have a child, so both lists are candidates. unfinished has the steps without an
 	// outcome. steps has those that returned null, as each step does that creates a deferred child.
 	unfinished, steps, err := earlier.StepsThatNeedChildren(log, chain, note)
@@ -89,7 +89,7 @@ func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, n
 	return "", err
 }
 
-// isChildGone is stepWithoutChild for one possible child. The caller must hold the state's lock. A child run has the same id as
+// isChildGone is stepWithLostChild for one possible child. The caller must hold the state's lock. A child run has the same id as
 // its thread, so the function converts between the two types.
 func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
 	// Each retry defers the children of its failed run again, under a new id. Follow these copies to the newest one.

@@ -50,7 +50,7 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead,
 	}
 	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
 	f.addPrefixes(kind)
-	i, from := f.nearest(kind, to)
+	i, from := f.restoreNearest(kind, to)
 	// Archived runs are fetched in batches. prefetched is the first run that the batches so far do not cover.
 	for prefetched := i; i < len(runs); i++ {
 		if i == prefetched {
@@ -92,8 +92,8 @@ func (f *threadFolder) addPrefixes(kind projection.Kind) {
 	}
 }
 
-// nearest restores the fold from the last checkpoint, and returns where to continue.
-func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, from event.Offset) {
+// restoreNearest restores the fold from the last checkpoint, and returns where to continue.
+func (f *threadFolder) restoreNearest(kind projection.Kind, to event.Offset) (run int, from event.Offset) {
 	for i := len(f.prefixes) - 1; i >= 0; i-- {
 		s := f.runs[i]
 		limit := s.Run.Tail

@@ -27,7 +27,7 @@ type forgetSearch struct {
 	afterMs int64 // the configured time (ForgetAfterMs) for which wake was computed
 	// names and threads are the keys at which the pass continues. They are nil when their part is complete.
 	names, threads []byte
-	wake           event.Time // when the next pass must begin
+	nextPassAt     event.Time // when the next pass must begin
 }
 
 // overdueIDs returns at most limit verdicts about ids, and as many about threads.
@@ -39,7 +39,7 @@ func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []
 		return nil, nil
 	}
 	defer view.Close()
-	step := forgetStep{state: s.state, meta: &meta, tombstones: stored.NewTombstones(view.Txn), limit: limit, wake: s.wake}
+	step := forgetStep{state: s.state, meta: &meta, tombstones: stored.NewTombstones(view.Txn), limit: limit, wake: s.nextPassAt}
 	defer step.tombstones.Close()
 	var errs [3]error
 	begins := s.names == nil && s.threads == nil
@@ -58,7 +58,7 @@ func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []
 	if begins || s.threads != nil {
 		s.threads, errs[2] = step.threads(s.threads)
 	}
-	s.wake = max(step.wake, meta.Now+forgetRestMs)
+	s.nextPassAt = max(step.wake, meta.Now+forgetRestMs)
 	if err := errors.Join(errs[:]...); err != nil && !errors.Is(err, state.ErrClosed) {
 		unreadable = append(unreadable, s.state.StopIfDamaged(err))
 	}
@@ -76,10 +76,10 @@ func (s *forgetSearch) open() (meta stored.Meta, flushed bool, view *stored.View
 	}
 	// After a restore or a change of the setting, a new pass begins at once.
 	if after := *meta.Retention.ForgetAfterMs; s.store != s.state.Store || s.afterMs != after {
-		s.store, s.afterMs, s.names, s.threads, s.wake = s.state.Store, after, nil, nil, 0
+		s.store, s.afterMs, s.names, s.threads, s.nextPassAt = s.state.Store, after, nil, nil, 0
 	}
 	// No pass is in progress, and the next one is not due.
-	if meta.Now = s.state.ClocksNow().Now; s.names == nil && s.threads == nil && meta.Now < s.wake {
+	if meta.Now = s.state.ClocksNow().Now; s.names == nil && s.threads == nil && meta.Now < s.nextPassAt {
 		return meta, false, nil
 	}
 	return meta, s.state.Flushed >= meta.Index, s.state.View()

@@ -84,11 +84,11 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 	if err != nil {
 		return v
 	}
-	if !next.After(momentOf(now)) {
-		next = table.After(momentOf(now))
+	if !next.After(toGoTime(now)) {
+		next = table.After(toGoTime(now))
 	}
 	for ; len(v.Next) < listedNextTimes; next = table.After(next) {
-		v.Next = append(v.Next, timeOf(next))
+		v.Next = append(v.Next, toEventTime(next))
 	}
 	return v
 }
@@ -99,7 +99,7 @@ func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable 
 	rd.checkNextTimes(limit)
 	found, now := rd.findDue(limit)
 	for _, s := range found {
-		c, err := fireCommand(s, momentOf(now))
+		c, err := fireCommand(s, toGoTime(now))
 		if err == nil {
 			due = append(due, c)
 			continue
@@ -121,8 +121,8 @@ func (rd ScheduleReader) checkNextTimes(limit int) {
 		if s.Next == 0 || s.Paused {
 			continue
 		}
-		if _, next, err := timesOf(s); err == nil && timeOf(next) != s.Next { // an error is reported when the schedule is due
-			rd.setDue(s, timeOf(next))
+		if _, next, err := timesOf(s); err == nil && toEventTime(next) != s.Next { // an error is reported when the schedule is due
+			rd.setDue(s, toEventTime(next))
 		}
 	}
 }
@@ -155,17 +155,17 @@ func fireCommand(s *stored.Schedule, now time.Time) (*event.FireSchedule, error)
 	if err != nil {
 		return nil, err
 	}
-	c := &event.FireSchedule{ID: s.ID, Version: s.Version, Next: timeOf(next)}
+	c := &event.FireSchedule{ID: s.ID, Version: s.Version, Next: toEventTime(next)}
 	// No time has come yet, so the command only stores the next time.
 	if next.After(now) {
 		return c, nil
 	}
-	run, err := s.Run(s.ID, timeOf(table.Latest(next, now)))
+	run, err := s.Run(s.ID, toEventTime(table.Latest(next, now)))
 	// In a secure cluster, the run is created in the name of the access key that has set the schedule.
 	if s.Owner.Key != "" {
 		run.Sender = &event.Sender{Creator: event.Creator{Key: s.Owner.Key}, Writes: true}
 	}
-	c.Next, c.Run = timeOf(table.After(now)), &run
+	c.Next, c.Run = toEventTime(table.After(now)), &run
 	return c, err
 }
 
@@ -173,19 +173,19 @@ func fireCommand(s *stored.Schedule, now time.Time) (*event.FireSchedule, error)
 func timesOf(s *stored.Schedule) (table timetable.Table, next time.Time, err error) {
 	// The state has the next time. But the rules of the time zone can have changed since, so the nearest valid time counts.
 	if s.Next != 0 {
-		if table, err = timetable.Parse(s.Cron, s.Zone, momentOf(s.Next)); err != nil {
+		if table, err = timetable.Parse(s.Cron, s.Zone, toGoTime(s.Next)); err != nil {
 			return table, next, err
 		}
-		return table, table.Nearest(momentOf(s.Next)), nil
+		return table, table.Nearest(toGoTime(s.Next)), nil
 	}
 	// No next time is stored yet, so it is the first one after s.Since.
-	since := momentOf(s.Since)
+	since := toGoTime(s.Since)
 	if table, err = timetable.Parse(s.Cron, s.Zone, since.Truncate(time.Second)); err != nil {
 		return table, next, err
 	}
 	return table, table.After(since), nil
 }
 
-// momentOf and timeOf convert between the stored time, in Unix milliseconds, and a time.Time.
-func momentOf(t event.Time) time.Time { return time.UnixMilli(int64(t)) }
-func timeOf(t time.Time) event.Time   { return event.Time(t.UnixMilli()) }
+// toGoTime and toEventTime convert between the stored time, in Unix milliseconds, and a time.Time.
+func toGoTime(t event.Time) time.Time    { return time.UnixMilli(int64(t)) }
+func toEventTime(t time.Time) event.Time { return event.Time(t.UnixMilli()) }

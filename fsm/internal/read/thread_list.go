@@ -122,7 +122,7 @@ func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (en
 		if s.Latest != view {
 			return errFlushed
 		}
-		if threads, err = l.resident(s); err != nil {
+		if threads, err = l.threadsInMemory(s); err != nil {
 			return err
 		}
 		for _, t := range fromBadger {
@@ -262,8 +262,8 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 	return inOrder(threads), err
 }
 
-// resident returns the first threads whose positions are known in memory. The caller must hold the state's lock.
-func (l *threadLister) resident(s *state.State) (threads []listedThread, err error) {
+// threadsInMemory returns the first threads whose positions are known in memory. The caller must hold the state's lock.
+func (l *threadLister) threadsInMemory(s *state.State) (threads []listedThread, err error) {
 	// First the threads with open runs: by their ids if these are fewer, and otherwise in order of activity.
 	if l.hasAllIDs && len(l.ids) < len(s.OpenRuns.ByThread) {
 		threads = l.openByIDs(s)

@@ -88,9 +88,9 @@ func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (even
 	return nil, nil
 }
 
-// deferAgain creates the copies of the deferred children for a new retry. It first skips the failed run's deferred children that
+// createDeferredCopies creates the copies of the deferred children for a new retry. It first skips the failed run's deferred children that
 // have not started, because they must not clean up while the retry runs.
-func deferAgain(tx *transaction, retry, failed *stored.Run, copies []event.DeferredChild) error {
+func createDeferredCopies(tx *transaction, retry, failed *stored.Run, copies []event.DeferredChild) error {
 	for _, o := range tx.state.OpenRuns.UnstartedCleanups(failed.ID) {
 		child, err := tx.state.RunOf(o.SID)
 		if err == nil {

@@ -128,7 +128,7 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	open := tx.state.OpenRuns.InThread(thread)
 	// Nothing is to do if the oldest run is not queued, and either waits for no retry, or its retry is still open.
-	if len(open) == 0 || !open[0].Queued() && (!open[0].Await().Retry || passedByRetry(tx, open)) {
+	if len(open) == 0 || !open[0].Queued() && (!open[0].Await().Retry || waitsForLaterRetry(tx, open)) {
 		return nil
 	}
 	r, err := tx.state.RunOf(open[0].SID)
@@ -141,7 +141,7 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 		return err
 	}
 	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
-	if passedByRetry(tx, open) {
+	if waitsForLaterRetry(tx, open) {
 		d.Await = event.Await{Retry: true}
 	}
 	advanceDispatch(tx, writableRun(tx, r), d)

@@ -99,9 +99,9 @@ func markPassed(tx *transaction, runs []event.RunID) error {
 	return nil
 }
 
-// passedByRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it. That run is
+// waitsForLaterRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it. That run is
 // only delayed, unlike the runs of markPassed.
-func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
+func waitsForLaterRetry(tx *transaction, open []*stored.OpenRun) bool {
 	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }
 

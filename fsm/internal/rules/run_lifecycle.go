@@ -135,7 +135,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	if retried != nil && err == nil {
 		callChanged(tx, r.Thread) // matters only if the retried run is itself a child
 		if err = takeOverCalls(tx, r); err == nil {
-			err = deferAgain(tx, r, retried, c.Deferred)
+			err = createDeferredCopies(tx, r, retried, c.Deferred)
 		}
 	}
 	return event.Result{Created: true, Run: r.View()}, err
@@ -182,9 +182,9 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	case protects:
 		return refuse(&event.RunActive{ActiveRunID: tx.state.OpenRuns.InThread(r.Thread)[0].ID}), nil
 	}
-	// dropEvidence deletes the run. Its records can be the only proof that an approved tool has run, so dropEvidence first cancels
+	// cancelInterruptsAndDropRun deletes the run. Its records can be the only proof that an approved tool has run, so cancelInterruptsAndDropRun first cancels
 	// those interrupts. false: a user deletes the run, and not the end of its retention time (a purge).
-	return dropEvidence(tx, r, false)
+	return cancelInterruptsAndDropRun(tx, r, false)
 }
 
 // deleteThread deletes all runs of a thread in the same way as deleteRun.

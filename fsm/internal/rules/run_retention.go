@@ -7,7 +7,7 @@ import (
 )
 
 // The rules for retention, which limits how long ended runs are kept. This file changes the setting, and purges (deletes) a run whose
-// time is over. A deletion can also cancel interrupts of the run's thread: see [dropEvidence].
+// time is over. A deletion can also cancel interrupts of the run's thread: see [cancelInterruptsAndDropRun].
 
 // setRetention changes how long ended runs are kept. It purges no runs itself. The leader proposes a command for each
 // run to purge.
@@ -52,15 +52,15 @@ func purgeRun(tx *transaction, c *event.PurgeRun) (event.Result, error) {
 	if !over {
 		return refuse(event.ErrStaleVerdict), nil
 	}
-	return dropEvidence(tx, r, true)
+	return cancelInterruptsAndDropRun(tx, r, true)
 }
 
-// dropEvidence deletes a single run of a thread with [dropRun], after it has made the thread safe without that run.
+// cancelInterruptsAndDropRun deletes a single run of a thread with [dropRun], after it has made the thread safe without that run.
 //
 // The run may have executed an approved tool and then failed, so that the interrupt is pending again. Its records are then the only
 // evidence that the tool has run, and without them a second approval could repeat the effect. So such interrupts are cancelled. If an
 // open run has already resumed one of them, the deletion is refused.
-func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, error) {
+func cancelInterruptsAndDropRun(tx *transaction, r *stored.Run, purged bool) (event.Result, error) {
 	if tx.level < event.LevelEndings {
 		return event.Result{}, dropRun(tx, r, purged)
 	}
@@ -79,7 +79,7 @@ func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, er
 	return event.Result{}, dropRun(tx, r, purged)
 }
 
-// cancelUnprovable cancels the interrupts whose evidence [dropEvidence] deletes. It records no deciding run for them, so no run's
+// cancelUnprovable cancels the interrupts whose evidence [cancelInterruptsAndDropRun] deletes. It records no deciding run for them, so no run's
 // failure can reopen them.
 func cancelUnprovable(tx *transaction, thread event.ThreadID, interrupts []*stored.Interrupt) error {
 	t, err := writableThread(tx, thread)

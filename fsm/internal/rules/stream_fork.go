@@ -79,8 +79,8 @@ func inherit(s, from *stored.Stream) {
 	}
 }
 
-// countForks stores how many forks read a log, and adds this change to the state hash (tx.effects).
-func countForks(tx *transaction, sid stored.StreamID, n uint64) {
+// setForkCount stores how many forks read a log, and adds this change to the state hash (tx.effects).
+func setForkCount(tx *transaction, sid stored.StreamID, n uint64) {
 	if n == 0 {
 		delete(tx.state.Sources, sid)
 	} else {
@@ -92,12 +92,12 @@ func countForks(tx *transaction, sid stored.StreamID, n uint64) {
 }
 
 // addFork adds a new fork to the count of its source.
-func addFork(tx *transaction, b *stored.Branch) { countForks(tx, b.SID, tx.state.Sources[b.SID]+1) }
+func addFork(tx *transaction, b *stored.Branch) { setForkCount(tx, b.SID, tx.state.Sources[b.SID]+1) }
 
 // removeFork subtracts a fork from the count of its source. If the source must now be deleted, removeFork returns it.
 func removeFork(tx *transaction, b *stored.Branch) (*stored.Stream, error) {
 	n := tx.state.Sources[b.SID] - 1
-	countForks(tx, b.SID, n)
+	setForkCount(tx, b.SID, n)
 	if n > 0 {
 		return nil, nil
 	}

@@ -117,7 +117,7 @@ type originalKey struct {
 func (f *runMatches) originals() originals {
 	o := originals{f.withdrawn, make(map[originalKey]bool, 3*len(f.messages))}
 	for _, m := range f.messages {
-		o.keys[originalKey{m.id, m.role, m.text}], o.keys[originalKey{text: m.text}] = true, true
+		o.keys[originalKey{m.id, m.role, m.textHash}], o.keys[originalKey{text: m.textHash}] = true, true
 		if m.id != "" {
 			o.keys[originalKey{id: m.id, role: m.role}] = true
 		}
@@ -132,7 +132,7 @@ func (f *runMatches) originals() originals {
 // and the text, because users send the same text again, and clients use ids again.
 func (o originals) has(later *messageMatch) bool {
 	if later.source != projection.SourceHistory {
-		return o.keys[originalKey{later.id, later.role, later.text}]
+		return o.keys[originalKey{later.id, later.role, later.textHash}]
 	}
-	return o.withdrawn.Has(later.id) || o.keys[originalKey{id: later.id, role: later.role}] || o.keys[originalKey{text: later.text}]
+	return o.withdrawn.Has(later.id) || o.keys[originalKey{id: later.id, role: later.role}] || o.keys[originalKey{text: later.textHash}]
 }

@@ -173,7 +173,7 @@ type messageMatch struct {
 	id, role string
 	offset   event.Offset
 	source   projection.Source
-	text     uint64 // the hash of role and texts
+	textHash uint64 // the hash of role and texts
 	match    words.Match
 }
 

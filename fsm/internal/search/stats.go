@@ -35,7 +35,7 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 	}
 	stoppedAt, err := c.run(ctx, time.Now().Add(f.settings.ScanTime))
 	stats := c.sum.Stats()
-	stats.ArchivedRuns, stats.Complete, stats.Waits = c.archived, stoppedAt == nil, c.waits
+	stats.ArchivedRuns, stats.Complete, stats.Waits = c.skipped, stoppedAt == nil, c.waits
 	if since := cmp.Or(stoppedAt, filter.Since); since != nil {
 		stats.Since = *since
 	}
@@ -46,11 +46,11 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 // scan's pace makes it rest from time to time, to limit its use of the processors.
 type statsRequest struct {
 	*scan
-	filter   *event.RunFilter
-	sum      *projection.Statistics
-	archived uint64 // the runs that were left out, because the archive could not be read
-	waits    map[event.WaitReason]uint64
-	may      *event.Readable
+	filter  *event.RunFilter
+	sum     *projection.Statistics
+	skipped uint64 // the runs that were left out, because the archive could not be read
+	waits   map[event.WaitReason]uint64
+	may     *event.Readable
 	// followed has for each thread the oldest run whose later runs were read for results. It is nil if the filter
 	// selects all later runs anyway.
 	followed map[event.ThreadID]event.Ordinal
@@ -81,7 +81,7 @@ func (c *statsRequest) run(ctx context.Context, deadline time.Time) (stoppedAt *
 			_ = r.cat.ReadDetails() // after an error, each row is tried alone
 		}
 		if err := c.add(ctx, r); errors.Is(err, errSkipped) {
-			c.archived++
+			c.skipped++
 		} else if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
 		if c.followed != nil && tally.Waits() {
 			tally = tally.Clone() // the tally is valid only until the next one is read, which follow does
-			if err := c.follow(ctx, r); err != nil {
+			if err := c.addLaterResults(ctx, r); err != nil {
 				return err
 			}
 		}
@@ -136,9 +136,9 @@ func (c *statsRequest) countWait(r *foundRun) {
 // in the next one.
 const runsAfterCall = 10
 
-// follow counts the tool results that the runs after run in its thread have for earlier calls. It ignores the filter, because
+// addLaterResults counts the tool results that the runs after run in its thread have for earlier calls. It ignores the filter, because
 // a call has failed whichever run says so.
-func (c *statsRequest) follow(ctx context.Context, run *foundRun) error {
+func (c *statsRequest) addLaterResults(ctx context.Context, run *foundRun) error {
 	if exists, err := c.readHead(run); !exists {
 		return err
 	}

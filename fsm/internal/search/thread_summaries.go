@@ -61,7 +61,7 @@ const sumsAtOnce = 256
 // store writes the waiting sums. It gives each batch as a task to the flusher, the goroutine that writes the state to disk.
 func (t *threadSums) store(ctx context.Context, flusher state.Tasks) error {
 	for range maxWaitingSums / sumsAtOnce {
-		sums := t.some()
+		sums := t.nextBatch()
 		if len(sums) == 0 {
 			return nil
 		}
@@ -83,8 +83,8 @@ func (t *threadSums) store(ctx context.Context, flusher state.Tasks) error {
 	return nil
 }
 
-// some returns at most sumsAtOnce of the waiting sums.
-func (t *threadSums) some() map[event.ThreadID]stored.ThreadSum {
+// nextBatch returns at most sumsAtOnce of the waiting sums.
+func (t *threadSums) nextBatch() map[event.ThreadID]stored.ThreadSum {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	sums := make(map[event.ThreadID]stored.ThreadSum)

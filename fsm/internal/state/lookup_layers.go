@@ -39,9 +39,9 @@ func (l *layers) Overlays() []*stored.Overlay {
 	return []*stored.Overlay{l.Active, l.Frozen}
 }
 
-// flushedLog reports whether Badger can have data of a run or stream. It has none if the log was created in an overlay, which
+// mayBeOnDisk reports whether Badger can have data of a run or stream. It has none if the log was created in an overlay, which
 // saves a scan.
-func (l *layers) flushedLog(s stored.StreamID) bool {
+func (l *layers) mayBeOnDisk(s stored.StreamID) bool {
 	for _, o := range l.Overlays() {
 		if o.Changed[s]&stored.ChangeCreated != 0 {
 			return false
@@ -139,7 +139,7 @@ func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Pr
 		return all, nil
 	}
 	all := make(map[event.ProducerID]*stored.Producer)
-	if l.flushedLog(r.SID) {
+	if l.mayBeOnDisk(r.SID) {
 		err := stored.ScanProducers(l.Latest.Txn, r.SID, all)
 		if err != nil {
 			return nil, err

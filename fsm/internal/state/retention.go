@@ -194,7 +194,7 @@ func (n retentionCheck) unfinished(thread event.ThreadID) (runs []*stored.Run, e
 
 // neededByInterrupt reports whether an open interrupt needs the run. The run's own pending interrupts count only with countOwn.
 func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, error) {
-	interrupts, err := n.concerning(r)
+	interrupts, err := n.interruptsConcerning(r)
 	for _, i := range interrupts {
 		switch {
 		case !n.isOpen(i):
@@ -215,7 +215,7 @@ func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, e
 // open run that has resumed one of them, or empty. Only the FSM goroutine can call it.
 func InterruptsThatNeed(s *State, r *stored.Run) (interrupts []*stored.Interrupt, resuming event.RunID, err error) {
 	n := retentionCheck{state: s, interrupts: s.InterruptsOf}
-	all, err := n.concerning(r)
+	all, err := n.interruptsConcerning(r)
 	for _, i := range all {
 		needed, err := n.isEvidence(r, i)
 		if err != nil {
@@ -241,10 +241,10 @@ func (n retentionCheck) isOpen(i *stored.Interrupt) bool {
 	return n.isBeingResumed(i) || StatusAt(i, n.timeOfDay) == event.InterruptPending
 }
 
-// concerning returns the interrupts that can need a run. No later run continues a completed one, so a completed run normally
+// interruptsConcerning returns the interrupts that can need a run. No later run continues a completed one, so a completed run normally
 // gets none. The exception is a completed run that may have tool results, because it can have run the tool of a pending
 // interrupt without a decision.
-func (n retentionCheck) concerning(r *stored.Run) ([]*stored.Interrupt, error) {
+func (n retentionCheck) interruptsConcerning(r *stored.Run) ([]*stored.Interrupt, error) {
 	// A strict run counts its tool results in Used. A lenient run does not, so any event between its start and end could be
 	// one.
 	if hasResults := r.Used > 0 || !r.Strict && r.Tail > startAndEnd; r.Status == event.StatusCompleted && !hasResults {

@@ -111,7 +111,7 @@ func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[event.IDHash], error
 	}
 	ids := new(stored.HashSet[event.IDHash])
 	// Badger has nothing of a run that was created in an overlay.
-	if l.flushedLog(r.SID) {
+	if l.mayBeOnDisk(r.SID) {
 		err := stored.ScanUsed(l.Latest.Txn, r.SID, ids)
 		if err != nil {
 			return nil, err

@@ -15,8 +15,8 @@ const longPage = 4000
 // scrolling lets a wide table scroll, also with the keyboard.
 var scrolling = strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>")
 
-// colours is the script that highlights code in the browser. A highlighter in Go would slow down each start of the binary.
-const colours = `<script type="module" src="%s../ui/assets/manual/syntax-highlighting.js"></script>`
+// highlightScript is the script that highlights code in the browser. A highlighter in Go would slow down each start of the binary.
+const highlightScript = `<script type="module" src="%s../ui/assets/manual/syntax-highlighting.js"></script>`
 
 // Render converts a page to HTML. file is its path in the repository. The HTML links to files of the web UI, and the caller must
 // still insert the hash of the build into these addresses.
@@ -33,7 +33,7 @@ func Render(file string, source []byte) ([]byte, error) {
 	}
 	f := frame{file: file, title: p.title(), main: scrolling.Replace(b.String())}
 	if strings.Contains(f.main, "<code data-language=") {
-		f.main += fmt.Sprintf(colours, Root(nameOf(file)))
+		f.main += fmt.Sprintf(highlightScript, Root(nameOf(file)))
 	}
 	if len(source) > longPage && len(p.sections) > 2 {
 		f.contents = contents(p)

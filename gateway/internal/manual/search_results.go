@@ -22,7 +22,7 @@ func Search(text string) ([]byte, error) {
 	q := newQuery(text, entries)
 	hits := find(q, entries)
 	var b strings.Builder
-	fmt.Fprintf(&b, "<h1>Search</h1>\n<p>%s</p>\n<ol class=\"hits\">\n", outcome(q, len(hits)))
+	fmt.Fprintf(&b, "<h1>Search</h1>\n<p>%s</p>\n<ol class=\"hits\">\n", hitsSummary(q, len(hits)))
 	for _, h := range hits[:min(len(hits), shownHits)] {
 		label := h.page.title()
 		if h.section.level > 1 {
@@ -35,8 +35,8 @@ func Search(text string) ([]byte, error) {
 	return frame{file: "docs/search", title: "Search", query: text, main: b.String()}.render()
 }
 
-// outcome returns the sentence above the list of hits, as HTML.
-func outcome(q query, hits int) string {
+// hitsSummary returns the sentence above the list of hits, as HTML.
+func hitsSummary(q query, hits int) string {
 	switch {
 	case len(q.absent) > 0:
 		return fmt.Sprintf(`No section has “%s”. <a href="reference/glossary.md">The glossary</a> lists the manual's terms.`,

@@ -43,16 +43,16 @@ var allGroups = sync.OnceValues(func() (groups []group, err error) {
 				return nil, err
 			}
 			if i := slices.IndexFunc(pages, hasFile(path.Join(path.Dir(file), to.Path))); i >= 0 {
-				addToLast(groups, pages[i])
+				moveToLastGroup(groups, pages[i])
 			}
 		}
 	}
 	return groups, nil
 })
 
-// addToLast puts a page into the last group, and removes it from the earlier ones. A page that is there already keeps its
+// moveToLastGroup puts a page into the last group, and removes it from the earlier ones. A page that is there already keeps its
 // position.
-func addToLast(groups []group, p page) {
+func moveToLastGroup(groups []group, p page) {
 	last := &groups[len(groups)-1]
 	if slices.ContainsFunc(last.pages, hasFile(p.file)) {
 		return

@@ -37,8 +37,8 @@ func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error
 	return nil
 }
 
-// listCalls reports whether any of the events lists calls.
-func listCalls(events []event.Event) bool {
+// anyListsCalls reports whether any of the events lists calls.
+func anyListsCalls(events []event.Event) bool {
 	for n := range events {
 		if event.ListsCalls(&events[n]) {
 			return true
@@ -51,7 +51,7 @@ func listCalls(events []event.Event) bool {
 // Otherwise it returns "". Some frameworks write a snapshot in each turn, so this check must be cheap: it waits neither for the
 // leader nor for the memory budget. If it misses an approval, Apply notices that.
 func (p *Proposer) threadAtRisk(ctx context.Context, run event.RunID, events []event.Event) (event.ThreadID, error) {
-	if !listCalls(events) {
+	if !anyListsCalls(events) {
 		return "", nil
 	}
 	head, err := p.State.Runs.RunHead(ctx, run)

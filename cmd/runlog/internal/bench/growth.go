@@ -177,9 +177,9 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 	var err error
 	switch g.of {
 	case "runs":
-		err = g.create(ctx, n, func(i int) []byte { return g.start(g.run(i)) })
+		err = g.create(ctx, n, func(i int) []byte { return g.startRequest(g.runID(i)) })
 		// The writers go round all n runs.
-		targetRun = func(writer, sent int) string { return g.run((writer + sent*writers) % n) }
+		targetRun = func(writer, sent int) string { return g.runID((writer + sent*writers) % n) }
 	case "length":
 		err = g.lengthen(ctx, n)
 		targetRun = func(int, int) string { return g.prefix + "-long" }
@@ -217,11 +217,11 @@ func (g *growth) measure(ctx context.Context, n int, d time.Duration) (growthPoi
 	return growthPoint{g.of, n, load.Run(ctx, ops, d)}, nil
 }
 
-// run returns the id of the run with the number i.
-func (g *growth) run(i int) string { return fmt.Sprintf("%s-%d", g.prefix, i) }
+// runID returns the id of the run with the number i.
+func (g *growth) runID(i int) string { return fmt.Sprintf("%s-%d", g.prefix, i) }
 
-// start returns the request that creates a run.
-func (g *growth) start(run string) []byte {
+// startRequest returns the request that creates a run.
+func (g *growth) startRequest(run string) []byte {
 	return load.Request("POST", g.leader, eventsPath(run), jsonHeader, benchStart(run))
 }
 
@@ -259,7 +259,7 @@ func (g *growth) lengthen(ctx context.Context, n int) error {
 	}
 	defer conn.Close()
 	if g.made == 0 {
-		if err := conn.Do(g.start(run)); err != nil {
+		if err := conn.Do(g.startRequest(run)); err != nil {
 			return err
 		}
 	}
@@ -308,13 +308,13 @@ func (g *growth) lease(ctx context.Context, n int) error {
 	before := g.made
 	holder := func(i int) string { return fmt.Sprintf("%s-host-%d", g.prefix, i/leasesOfHost) }
 	err := g.create(ctx, n, func(i int) []byte {
-		body := fmt.Appendf(nil, `{"runId":%q,"holder":%q,"leaseMs":%d}`, g.run(i), holder(i), leaseMs)
+		body := fmt.Appendf(nil, `{"runId":%q,"holder":%q,"leaseMs":%d}`, g.runID(i), holder(i), leaseMs)
 		return load.Request("POST", g.leader, "/v1/runs", jsonHeader, body)
 	})
 	for i := before; i < n && err == nil; i += leasesOfHost {
 		body := fmt.Appendf(nil, `{"holder":%q,"leaseMs":%d,"runs":[`, holder(i), leaseMs)
 		for j := i; j < min(n, i+leasesOfHost); j++ {
-			body = fmt.Appendf(body, `{"runId":%q,"epoch":1},`, g.run(j))
+			body = fmt.Appendf(body, `{"runId":%q,"epoch":1},`, g.runID(j))
 		}
 		body = append(body[:len(body)-1], "]}"...) // without the last comma
 		err = g.repeat(ctx, leaseMs/3*time.Millisecond, load.Request("PUT", g.leader, "/v1/leases", jsonHeader, body))

@@ -58,7 +58,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 func (d *scenario) takenOver(ctx context.Context) error {
 	killed := demoRun{id: "killed", thread: "t-killed", window: demoWindow}
 	d.heading("A host is killed in the middle of a tool call")
-	first, err := d.untilStep(ctx, killed, "host A", didTool)
+	first, err := d.startHostUntilStep(ctx, killed, "host A", didTool)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (d *scenario) takenOver(ctx context.Context) error {
 
 	paused := demoRun{id: "paused", thread: "t-paused", window: demoWindow}
 	d.heading("A host is paused in the middle of a reply, and wakes when another has finished its run")
-	if first, err = d.untilStep(ctx, paused, "host C", didReply); err != nil {
+	if first, err = d.startHostUntilStep(ctx, paused, "host C", didReply); err != nil {
 		return err
 	}
 	if second, err = d.replaceHost(ctx, paused, first, syscall.SIGSTOP, "host D"); err != nil {
@@ -104,9 +104,9 @@ func (d *scenario) replaceHost(ctx context.Context, r demoRun, first *demoHost, 
 	return second, d.until(ctx, name+" to finish", second.has(didFinish))
 }
 
-// untilStep starts a host, follows its run, and waits until a step has been running for intoStep. step is what the host reports
+// startHostUntilStep starts a host, follows its run, and waits until a step has been running for intoStep. step is what the host reports
 // when it begins that step: didTool or didReply.
-func (d *scenario) untilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
+func (d *scenario) startHostUntilStep(ctx context.Context, r demoRun, name, step string) (*demoHost, error) {
 	r.stoppedIn = step
 	a, err := d.host(ctx, name, r)
 	if err != nil {
@@ -139,7 +139,7 @@ func (d *scenario) untilStep(ctx context.Context, r demoRun, name, step string) 
 func (d *scenario) nobodyTakesOver(ctx context.Context) error {
 	r := demoRun{id: "killed", thread: "talk"}
 	d.heading("A host is killed in the middle of a tool call, and nobody takes over")
-	a, err := d.untilStep(ctx, r, "host A", didTool)
+	a, err := d.startHostUntilStep(ctx, r, "host A", didTool)
 	if err != nil {
 		return err
 	}

@@ -64,10 +64,10 @@ func checkMember(r *Report, c *client.Cluster, n client.ClusterNode, outage Leve
 	if n.HoldsLevel {
 		r.add(Warning, subject, "to finish an upgrade, restart it without --hold-level", "holds the cluster at level %d", c.Level)
 	}
-	if len(c.Nodes) > 1 && everywhere(n.Raft) {
+	if len(c.Nodes) > 1 && isWildcard(n.Raft) {
 		r.add(Problem, subject, "start it with --advertise-raft HOST:PORT and --join URL", "its address for the other nodes is %s, which leads every machine to itself", n.Raft)
 	}
-	if everywhere(n.HTTP) {
+	if isWildcard(n.HTTP) {
 		r.add(Warning, subject, "start it with --advertise-http HOST:PORT", "its address for clients is %s, which leads every machine to itself", n.HTTP)
 	}
 }
@@ -100,8 +100,8 @@ func outageLevel(c *client.Cluster, starting string) Level {
 	return Problem
 }
 
-// everywhere reports whether addr is a wildcard for all addresses of a machine, such as 0.0.0.0:4437 or :4437.
-func everywhere(addr string) bool {
+// isWildcard reports whether addr is a wildcard for all addresses of a machine, such as 0.0.0.0:4437 or :4437.
+func isWildcard(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return false

@@ -209,9 +209,9 @@ func concernsOneRun(err error) bool {
 		errors.As(err, &problem) && slices.Contains(rejections, problem.Status)
 }
 
-// plan returns the [load] for a recording: the ids that the run wants, and all else that is needed to write it. A run without
+// plan returns the [runImport] for a recording: the ids that the run wants, and all else that is needed to write it. A run without
 // a recorded id gets the name of its file.
-func (p *planner) plan(file string, r *recording) *load {
+func (p *planner) plan(file string, r *recording) *runImport {
 	name := filepath.Base(file)
 	if file == "-" {
 		name = "stdin"
@@ -222,7 +222,7 @@ func (p *planner) plan(file string, r *recording) *load {
 	// become two runs.
 	digest := sha256.Sum256(fmt.Appendf(same.events[:], "%d", p.copies[same]))
 	p.copies[same]++
-	l := &load{
+	l := &runImport{
 		cl: p.Client, rec: r,
 		origin: event.Import{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: r.durationMs()},
 		wanted: ids{run: event.RunID(usableID(p.Prefix, run)), thread: event.ThreadID(usableID(p.Prefix, cmp.Or(r.thread, run)))},

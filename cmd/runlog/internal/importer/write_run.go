@@ -28,8 +28,8 @@ const maxNames = 100
 
 var errNoID = errors.New("all ids that the run could get are taken: choose another --prefix")
 
-// load is the import of one recording.
-type load struct {
+// runImport is the import of one recording.
+type runImport struct {
 	cl  *client.Client
 	rec *recording
 	// origin goes into the run's metadata. Its digest identifies the recording.
@@ -39,9 +39,9 @@ type load struct {
 }
 
 // run finds or creates the recording's run, and appends the events that it does not have yet.
-func (l *load) run(ctx context.Context) error {
+func (l *runImport) run(ctx context.Context) error {
 	for n := range maxNames {
-		chosen := l.names(n)
+		chosen := l.idsOfAttempt(n)
 		run, err := l.findOrCreate(ctx, chosen)
 		// The id belongs to a deleted run, or somebody has just created a run with it. Try the next id.
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunExists) {
@@ -68,9 +68,9 @@ func (l *load) run(ctx context.Context) error {
 	return errNoID
 }
 
-// names returns the ids for attempt n. The run ids are ID, ID-DIGEST, ID-DIGEST-2, ID-DIGEST-3 and so on. They depend only on the
+// idsOfAttempt returns the ids for attempt n. The run ids are ID, ID-DIGEST, ID-DIGEST-2, ID-DIGEST-3 and so on. They depend only on the
 // recording, so that a later import tries the same ones.
-func (l *load) names(n int) ids {
+func (l *runImport) idsOfAttempt(n int) ids {
 	chosen := l.wanted
 	if n > 0 {
 		chosen.run += event.RunID("-" + l.origin.Digest[:8])
@@ -90,7 +90,7 @@ func (l *load) names(n int) ids {
 }
 
 // findOrCreate reads first, because a creation with a holder would acquire the open run of a host.
-func (l *load) findOrCreate(ctx context.Context, chosen ids) (event.Run, error) {
+func (l *runImport) findOrCreate(ctx context.Context, chosen ids) (event.Run, error) {
 	run, err := l.cl.Run(ctx, chosen.run, client.View{Read: client.Read{Linearizable: true}})
 	if !errors.Is(err, event.ErrRunNotFound) {
 		return run, err
@@ -112,7 +112,7 @@ func (l *load) findOrCreate(ctx context.Context, chosen ids) (event.Run, error) 
 
 // write appends the events after the run's tail. If they have no end, or if the run rejects one of them, it releases the lease with
 // a takeover window of 0, so that the cluster closes the run.
-func (l *load) write(ctx context.Context, run event.Run, events []event.Event) error {
+func (l *runImport) write(ctx context.Context, run event.Run, events []event.Event) error {
 	err := l.append(ctx, run, events)
 	// No release is needed in two cases. All events are stored, and they have ended the run. Or the error is not about an event
 	// (no LineError), such as a lost connection, and the run stays open for a later import.
@@ -124,7 +124,7 @@ func (l *load) write(ctx context.Context, run event.Run, events []event.Event) e
 
 // append sends the events from the run's tail on. The RUN_STARTED of a recording can have decisions on interrupts, which the
 // cluster may reject. append then rewrites that event in events (changeStart), and the loop sends the batch again.
-func (l *load) append(ctx context.Context, run event.Run, events []event.Event) error {
+func (l *runImport) append(ctx context.Context, run event.Run, events []event.Event) error {
 	for at := run.Tail; at < event.Offset(len(events)); {
 		batch := nextBatch(events[at:])
 		done, err := l.cl.Append(ctx, event.Batch{Run: run.RunID, Epoch: &run.Epoch, Expect: &at, Events: batch})
@@ -174,7 +174,7 @@ func changeStart(batch []event.Event, change func(raw []byte) []byte) (changed b
 // hasAll reports whether an ended run has all events of the recording. Usually the run's tail shows this. But if the cluster has
 // closed the run, as lost or cancelled, it has added events of its own. Then hasAll compares the recording's last event with the
 // event at that offset.
-func (l *load) hasAll(ctx context.Context, run event.Run, events []event.Event) (bool, error) {
+func (l *runImport) hasAll(ctx context.Context, run event.Run, events []event.Event) (bool, error) {
 	last := event.Offset(len(events) - 1)
 	if run.Tail <= last || run.Status != event.StatusLost && run.Status != event.StatusCancelled {
 		return run.Tail > last, nil
@@ -187,7 +187,7 @@ func (l *load) hasAll(ctx context.Context, run event.Run, events []event.Event) 
 }
 
 // discard deletes a run that the cluster closed before an earlier import had written all its events.
-func (l *load) discard(ctx context.Context, id event.RunID) {
+func (l *runImport) discard(ctx context.Context, id event.RunID) {
 	if err := l.cl.DeleteRun(ctx, id); err != nil {
 		l.addNote("an earlier import left the incomplete run %s, which could not be deleted: %v", id, err)
 		return
@@ -195,6 +195,6 @@ func (l *load) discard(ctx context.Context, id event.RunID) {
 	l.addNote("it replaces the incomplete run %s of an earlier import", id)
 }
 
-func (l *load) addNote(format string, args ...any) {
+func (l *runImport) addNote(format string, args ...any) {
 	l.result.Notes = append(l.result.Notes, fmt.Sprintf(format, args...))
 }

@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// The delay before a child that ended is restarted. It doubles from firstDelay to lastDelay. After the child
+// The delay before a child that ended is restarted. It doubles from firstDelay to maxDelay. After the child
 // has run for the time steady, it starts at firstDelay again.
 const (
-	firstDelay = 200 * time.Millisecond
-	lastDelay  = 5 * time.Second
-	steady     = 10 * time.Second
+	firstDelay  = 200 * time.Millisecond
+	maxDelay    = 5 * time.Second
+	stableAfter = 10 * time.Second
 )
 
 // child keeps one process running.
@@ -65,7 +65,7 @@ func (c *child) run(ctx context.Context) {
 			err = cmd.Wait()
 		}
 		paused, stopping := c.ended(cmd != nil)
-		if time.Since(began) > steady {
+		if time.Since(began) > stableAfter {
 			delay = firstDelay
 		}
 		switch {
@@ -80,7 +80,7 @@ func (c *child) run(ctx context.Context) {
 		default:
 			c.cfg.Report(fmt.Sprintf("%s died (%s), restarting in %s", c.node.ID, exitReason(err), delay))
 			c.idle(ctx, delay)
-			delay = min(2*delay, lastDelay)
+			delay = min(2*delay, maxDelay)
 		}
 	}
 }

@@ -107,9 +107,9 @@ func (c *Cluster) claim(l Local) (err error) {
 	case l.ExactPorts:
 		err = cmp.Or(portsFree(c.Nodes), samePorts(c.Nodes, l.RaftPort))
 	case l.HTTPPort == 0 || portsFree(c.Nodes) != nil:
-		err = cmp.Or(anyPorts(c.Nodes), keepRaft(c.Nodes))
+		err = cmp.Or(anyPorts(c.Nodes), reuseRaftAddresses(c.Nodes))
 	default:
-		err = keepRaft(c.Nodes)
+		err = reuseRaftAddresses(c.Nodes)
 	}
 	// The directory did not exist. Locking creates it, so that comes only after the check of the ports.
 	if err == nil && c.lock == nil {
@@ -220,8 +220,8 @@ func knownRaft(nodes []Node) map[string]string {
 	return nil
 }
 
-// keepRaft gives the nodes the Raft addresses that they had when they ran last. With others they would not find each other.
-func keepRaft(nodes []Node) error {
+// reuseRaftAddresses gives the nodes the Raft addresses that they had when they ran last. With others they would not find each other.
+func reuseRaftAddresses(nodes []Node) error {
 	known := knownRaft(nodes)
 	for i, n := range nodes {
 		addr := known[n.ID]

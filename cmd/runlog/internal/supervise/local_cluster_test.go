@@ -34,7 +34,7 @@ func TestKeepRaft(t *testing.T) {
 	if err := anyPorts(again); err != nil {
 		t.Fatal(err)
 	}
-	if err := keepRaft(again); err != nil {
+	if err := reuseRaftAddresses(again); err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range again {
@@ -48,7 +48,7 @@ func TestKeepRaft(t *testing.T) {
 	}
 	defer l.Close()
 	again[1].Raft = "127.0.0.1:1"
-	if err := keepRaft(again); err == nil || !strings.Contains(err.Error(), old[1].Raft) {
+	if err := reuseRaftAddresses(again); err == nil || !strings.Contains(err.Error(), old[1].Raft) {
 		t.Errorf("with an address in use: %v", err)
 	}
 }
