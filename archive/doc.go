@@ -1,7 +1,7 @@
 // Package archive connects a node with the cluster's bucket. Ended runs move there in packs and stay readable. The same
 // bucket has a continuous backup, and tables for SQL.
 //
-// Every node reads from the bucket (pack_reader.go), and drops its own copies of archived runs (local_copies.go). Only the
+// Every node reads from the bucket (pack_reader.go), and drops its own copies of archived runs (drop_local_copies.go). Only the
 // leader writes, and only in the folder that has the cluster's id:
 //
 //	owner                       the token of the leader that writes (bucket_owner.go)

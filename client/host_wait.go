@@ -61,7 +61,7 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 	}
 	var states []event.Call
 	// A proxy can reject this request for good, for example because an input is too large. The guard then uses lookUp to
-	// ask a node which of the children exist; see http_proxy_blocked_writes.go.
+	// ask a node which of the children exist; see http_proxy_rejected_writes.go.
 	err := h.proxyGuard.send(h.c.servers, guardedWrite{
 		body: func() []byte {
 			body, _ := rawjson.Marshal(calls) // sendCalls reports an error

@@ -28,7 +28,7 @@ type servers struct {
 	idleTimeout           time.Duration     // Config.IdleTimeout
 	current               atomic.Uint32     // index of the server that responded last
 	reached               atomic.Bool       // runlog has responded at least once
-	successes             streak            // for how long nodes have kept responding with success; see http_proxy_blocked_writes.go
+	successes             streak            // for how long nodes have kept responding with success; see http_proxy_rejected_writes.go
 	longPolls             inflight.Requests // the open long polls
 	retryable             inflight.Requests // all attempts that may be repeated; AvoidSilentNodes aborts them
 	ownWrites             ownWrites         // the token of the client's newest write, for read-your-writes

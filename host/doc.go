@@ -8,7 +8,7 @@
 // A prompt passes through these files:
 //
 //	http.go, client_messages.go       a client sends a message
-//	prompt.go, run_create.go          the message becomes a run
+//	prompt_handler.go, run_create.go          the message becomes a run
 //	turn_begin.go, turn_prepare.go    the host waits for the previous turn, and closes what it has left unfinished
 //	session_restore.go                the agent loads the session, if necessary, from the record in session_record.go
 //	turn.go, session_updates.go       the agent works, and its updates become events

@@ -248,7 +248,7 @@ func (cs *Claims) searchFor(w *Waiter, allowSameHolder bool) searchingClaim {
 	c := &w.claim
 	return searchingClaim{w, cs.readyRuns.search(c.Agent, c.Reach, func(o *offer) bool {
 		// The host must also have room for the run if it is suspected of crashing hosts (crash_loop.go), and must not have
-		// given it back before (give_back.go).
+		// given it back before (fail_given_back_runs.go).
 		return (allowSameHolder || o.lease == nil || o.lease.holder != c.Holder) && cs.readyRuns.holders.admits(w.host, o.suspicion()) &&
 			!o.givenBackBy().Has(c.Instance)
 	})}

@@ -27,12 +27,12 @@
 //	lease_state.go, deadline_heap.go   the deadlines of one run or lock, and their order
 //	window_pause.go                    when a takeover window does not count, such as while a host for the run is alive
 //	claimable_runs.go, ready_runs.go           the runs that claims can get
-//	tenant_queues.go, rank_tree.go     their order, by agent and by tenant
+//	tenant_queues.go, ready_run_tree.go     their order, by agent and by tenant
 //	tenant_fairness.go                 which tenant was served last
 //	claim_search.go                    the next run for one claim
 //	agent_settings.go                  paused agents, and the concurrency of an agent
 //	concurrency_limits.go              limits that runs share
-//	crash_loop.go, host_registry.go            keeping runs apart that may crash their hosts
-//	give_back.go                       failing a run that all of its hosts have given back
+//	crash_loop.go, host_identity.go            keeping runs apart that may crash their hosts
+//	fail_given_back_runs.go                       failing a run that all of its hosts have given back
 //	backlog.go                         figures for metrics and for starting hosts
 package lease

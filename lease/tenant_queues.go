@@ -2,7 +2,7 @@ package lease
 
 import "github.com/runlog/runlog/event"
 
-// Claims get ready runs in an order that is fair to tenants. This file keeps that order in two levels of trees (rank_tree.go).
+// Claims get ready runs in an order that is fair to tenants. This file keeps that order in two levels of trees (ready_run_tree.go).
 // Each node has a [rank], and the lowest rank comes first. A run is an [offer]. Runs that need a slot in the same concurrency
 // limit form a [cohort], which is a single node.
 

@@ -1,7 +1,7 @@
 // Table cells that the lists of runs and of threads share: title, agent, tool calls and tokens. Also `figure`, a
 // headline number for the statistics and the archive's status.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { stripControls } from "./text/markup.js";
+import { stripControls } from "./text/safe-html.js";
 import { briefId, number, short } from "./text/format.js";
 import { tokensInWords } from "./token-counts.js";
 

@@ -2,9 +2,9 @@
 // never waits for the archive. Also, the error of a run has the same message for every exception of an agent. The
 // exception itself is only in the run's steps.
 import { get, isArchiveError, isTemporary, runPath } from "./api/request.js";
-import { causeOf, headline } from "./run/step-failure.js";
+import { causeOf, headline } from "./run/find-failure-cause.js";
 import { stepsOf } from "./run/step-data.js";
-import { stripControls } from "./text/markup.js";
+import { stripControls } from "./text/safe-html.js";
 
 /** @import { Run } from "./types.d.ts" */
 

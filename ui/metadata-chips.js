@@ -1,7 +1,7 @@
 // Shows the metadata of a run or a thread as chips that link to a filtered list.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { isUpgraded } from "./api/permissions.js";
-import { stripControls } from "./text/markup.js";
+import { stripControls } from "./text/safe-html.js";
 
 /** @import { Metadata } from "./types.d.ts" */
 

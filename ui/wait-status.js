@@ -3,7 +3,7 @@ import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { hasJobs } from "./api/permissions.js";
 import { contentText } from "./text/message-content.js";
-import { plain } from "./text/markup.js";
+import { plain } from "./text/safe-html.js";
 import { ago, count, counting, dateAndTime, pill } from "./text/format.js";
 
 /** @import { Queued, Run } from "./types.d.ts" */

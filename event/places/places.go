@@ -7,7 +7,7 @@ import (
 )
 
 // This file counts the concurrency slots ("places") in use. A run can need two kinds: a slot of its agent, and a slot in its own
-// [event.Limit], which it shares with the runs that have the same key. waits.go counts what concerns the second kind.
+// [event.Limit], which it shares with the runs that have the same key. limit_deadlock_counts.go counts what concerns the second kind.
 //
 // A run can call a child run, whose thread is then "below" the caller's thread. A caller that waits for a child keeps its host,
 // but lends its agent's slot to one descendant of the same agent. So a caller and one such child use one slot together, and

@@ -18,7 +18,7 @@
 //
 // The replicated values:
 //
-//	runs       run*.go, record_framing.go, producer.go
+//	runs       run*.go, framing_and_closing_events.go, producer.go
 //	records    segment*.go, compressed_records.go, change_feed.go
 //	threads    thread_head.go, interrupt.go
 //	scheduler  dispatch_codec.go, takeover_codec.go, job*.go, agent_settings.go, schedule_codec.go
@@ -36,7 +36,7 @@
 //
 // Work on the whole state:
 //
-//	deletion   tombstones.go, forget.go, deleted_leftovers.go, erasure.go
+//	deletion   tombstone_scan.go, forget.go, deleted_leftovers.go, deleted_content_scan.go
 //	copies     export*.go, snapshot_import.go, backup*.go
 //	checks     integrity_check*.go, verify.go, state_digest.go
 //

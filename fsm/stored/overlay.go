@@ -56,7 +56,7 @@ type Overlay struct {
 	Bytes int // estimated size of the transaction that writes it
 	Keys  int
 	// continued is the number of logs that have records in this overlay and before it. A flush writes several keys for each,
-	// however few records it has. So with many such logs, the overlay may grow larger before its cut: see overlay_limits.go.
+	// however few records it has. So with many such logs, the overlay may grow larger before its cut: see overlay_flush_thresholds.go.
 	continued int
 
 	Written *View // a read transaction that sees Badger right after the flush of this overlay

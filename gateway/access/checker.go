@@ -70,7 +70,7 @@ type Source interface {
 // Checker checks the requests to a secure node. It lives as long as the process. The node can close its files and open
 // them again, for example for a repair. Meanwhile the Checker uses the keys as they were last.
 //
-// This file has its state. credential.go verifies credentials, and request_session.go serves a request.
+// This file has its state. credential.go verifies credentials, and request_authentication.go serves a request.
 type Checker struct {
 	cfg       Config
 	node      atomic.Pointer[Node] // nil before the first Open

@@ -7,8 +7,8 @@
 //   - fixed_values.go gives a new run the values that a grant fixes
 //   - untrusted_events.go limits the first events of a caller without write
 //   - route_permissions.go has the permission checks. Each route names one of them
-//   - request_session.go belongs to one request: it ends when the credential ends
-//   - wake_token.go ends the token of a wake together with the credential for which it was made
+//   - request_authentication.go belongs to one request: it ends when the credential ends
+//   - subscription_wake_token.go ends the token of a wake together with the credential for which it was made
 //   - revocation_freshness.go makes sure that this node knows which keys were revoked
 //
 // On a node without access control a request has no session. Then [Of] returns nil, and a nil [Caller] may do everything.

@@ -38,7 +38,7 @@ type claimRequest struct {
 	messageBytes int           // the response omits a longer history. The host may have most of it cached, and reads the rest itself
 	summary      summary.Query // whether a summary replaces the older messages of each history
 	// confirmed is set by a host that wants to see expired leases before it takes them over, because they can be its own. It
-	// is the confirmation from the last response, or any other text at first. See takeover_confirmation.go.
+	// is the confirmation from the last response, or any other text at first. See self_takeover_guard.go.
 	confirmed string
 }
 

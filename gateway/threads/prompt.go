@@ -27,7 +27,7 @@ import (
 )
 
 // This file serves a thread's conversation as a prompt, in the format of a model provider's API. It selects the messages
-// that fit, adds the model's original replies from step records (model_replies.go), and converts the result.
+// that fit, adds the model's original replies from step records (prompt_original_replies.go), and converts the result.
 //
 // Each host of a run must get the same prompt, also after an upgrade, because the names of its steps can depend on it. So
 // the rules depend on the level that the cluster had when the run began.

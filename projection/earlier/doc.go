@@ -12,7 +12,7 @@
 //	interrupts.go       decides which runs count
 //	run_journal.go      reads the records of one run
 //	tool_calls.go       finds the tool calls to which they belong
-//	tool_decisions.go   compares the decisions of two runs about a call
+//	tool_decision_comparison.go   compares the decisions of two runs about a call
 //	step_merge.go       merges the records of several runs
 //	continued_steps.go  builds the result
 //
@@ -22,16 +22,16 @@
 // [PlanRetry] says whether there can be a retry. To undo a record means to leave it out, so that its step runs again. Begin
 // with retry.go.
 //
-//	failed_runs.go       goes through the chain, and reads each run with failed_run_events.go and retry_record.go
-//	scope_tree.go        arranges the records in a tree, with step_call.go and cancelled_steps.go
+//	retry_chain_history.go       goes through the chain, and reads each run with failed_run_events.go and retry_record.go
+//	scope_tree.go        arranges the records in a tree, with scope_tree_step.go and cancelled_steps.go
 //	failure_cause.go     finds the failures that have ended the agent
 //	handled_failures.go  finds the steps without which the agent has gone on, from the evidence of scope_progress.go
 //	steps_to_rerun.go    decides what runs again
-//	retry_undo.go        marks the records of these steps
-//	retry_report.go      lists the steps that run again, and those that stay by a guess
-//	retry_from_step.go   goes back to a step, with what timeline.go has recorded
+//	retry_undo_records.go        marks the records of these steps
+//	retry_affected_steps.go      lists the steps that run again, and those that stay by a guess
+//	retry_from_step.go   goes back to a step, with what retry_timeline.go has recorded
 //
-// Both cases use record_parsing.go, record_content.go and step_names.go.
+// Both cases use record_parsing.go, record_content.go and step_name_parsing.go.
 //
 // # What a retry leaves out
 //

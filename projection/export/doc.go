@@ -5,6 +5,6 @@
 // [Answer], which is its stored reply, keeps its bytes.
 //
 // Begin with [Convert] in prompt.go. It decodes the messages (message.go, content_parts.go), pairs each call with its result
-// (tool_calls.go), and restores the model's own replies (model_reply*.go). Each format then has a file that writes it, such as
-// gemini.go, and one for its restored replies, such as gemini_reply.go.
+// (prompt_tool_calls.go), and restores the model's own replies (model_reply*.go). Each format then has a file that writes it, such as
+// gemini.go, and one for its restored replies, such as gemini_reply_restore.go.
 package export

@@ -3,11 +3,11 @@
 // A call that needs approval involves two runs. The first makes the call, and ends with an interrupt (its `runId`). A
 // later run brings the person's decision (its `byRunId`), and executes the call if it is approved. An `Approval` is the
 // newest interrupt about a call, whether it is pending, approved or denied.
-import { approvalsOf } from "./call-approvals.js";
+import { approvalsOf } from "./call-interrupt-matching.js";
 
 /** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */
 /** @import { Branch } from "../thread-branch.js" */
-/** @import { Approval, MadeCall } from "./call-approvals.js" */
+/** @import { Approval, MadeCall } from "./call-interrupt-matching.js" */
 
 /**
  * Returns the status of each call of a branch, by its id.

@@ -3,9 +3,9 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl } from "../copy-button.js";
 import { may } from "../api/permissions.js";
-import { output } from "../text/markup.js";
+import { output } from "../text/safe-html.js";
 import { roughly } from "../text/format.js";
-import { visibleCalls } from "./langchain-review.js";
+import { visibleCalls } from "./langchain-review-parser.js";
 import { interruptText } from "./entry.js";
 import { approvalObstacle, decisions, denialObstacle, proposedDecision } from "./decisions.js";
 
@@ -118,7 +118,7 @@ const isByKey = (click) => click.detail === 0 && click.target === document.activ
  */
 const needsWrite = (entry) => entry.interrupt.metadata?.["runlog.needs"] === "write";
 
-/** @param {import("./langchain-review.js").VisibleCall} call */
+/** @param {import("./langchain-review-parser.js").VisibleCall} call */
 function callPreview({ name, arguments: args = "", description }) {
   return html`<div class="wanted"><span class="name">${name}</span>${output(args)}
   ${description ? html`<p class="below" dir="auto">${description}</p>` : nothing}</div>`;

@@ -1,8 +1,8 @@
 // The decisions that a person can make on an interrupt, and their request. A decision is sent as a new run of the
 // thread, in the `resume` field of its input. If several people decide, the first decision counts.
 import { get, Problem, threadPath } from "../api/request.js";
-import { isCut } from "../text/markup.js";
-import { reviewedCalls } from "./langchain-review.js";
+import { isCut } from "../text/safe-html.js";
+import { reviewedCalls } from "./langchain-review-parser.js";
 
 /** @import { Interrupt, InterruptEntry } from "../types.d.ts" */
 

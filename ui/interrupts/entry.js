@@ -3,7 +3,7 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { ago } from "../text/format.js";
 import { agentLink } from "../wait-status.js";
-import { reviewedCalls } from "./langchain-review.js";
+import { reviewedCalls } from "./langchain-review-parser.js";
 
 /** @import { Interrupt, InterruptEntry, Message } from "../types.d.ts" */
 

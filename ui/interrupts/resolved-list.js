@@ -1,10 +1,10 @@
 // The list of resolved and cancelled interrupts: who has decided, and what the decision was.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { whoIs } from "../api/permissions.js";
-import { stripControls } from "../text/markup.js";
+import { stripControls } from "../text/safe-html.js";
 import { interruptText, origin } from "./entry.js";
-import { approvedIn, isDenial } from "./approval-payload.js";
-import { visibleCalls } from "./langchain-review.js";
+import { approvedIn, isDenial } from "./denial-check.js";
+import { visibleCalls } from "./langchain-review-parser.js";
 
 /** @import { Interrupt, InterruptEntry } from "../types.d.ts" */
 

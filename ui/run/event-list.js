@@ -4,9 +4,9 @@
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { getText, runPath } from "../api/request.js";
-import { json } from "../text/markup.js";
+import { json } from "../text/safe-html.js";
 import { count, epochColour, exactClock, number } from "../text/format.js";
-import { isStepRecord } from "./event-kinds.js";
+import { isStepRecord } from "./special-events.js";
 import { EventPages } from "./event-pages.js";
 import { eventSummary } from "./event-summary.js";
 

@@ -1,6 +1,6 @@
 // Loads the events of a run in pages, when the tab "Events" or the keys j and k need them, and keeps them by offset.
 import { get, isArchiveError, runPath } from "../api/request.js";
-import { isStepRecord } from "./event-kinds.js";
+import { isStepRecord } from "./special-events.js";
 
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 

@@ -1,6 +1,6 @@
 // Describes an event in one line, for its row in the tab "Events".
 import { awaited } from "../wait-status.js";
-import { waitReason, withdraws } from "./event-kinds.js";
+import { waitReason, withdraws } from "./special-events.js";
 
 /** @import { Event } from "../types.d.ts" */
 

@@ -1,14 +1,14 @@
 // Why a run has failed: the agent's exception with its stack.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyText } from "../copy-button.js";
-import { stripControls } from "../text/markup.js";
+import { stripControls } from "../text/safe-html.js";
 import { count } from "../text/format.js";
-import { headline } from "./step-failure.js";
+import { headline } from "./find-failure-cause.js";
 import { stepNamer } from "./step-names.js";
 import { attemptCount } from "./step-attempts.js";
 
 /** @import { NamedCall, Step } from "../types.d.ts" */
-/** @import { Cause } from "./step-failure.js" */
+/** @import { Cause } from "./find-failure-cause.js" */
 
 /**
  * @param {Cause} found

@@ -2,7 +2,7 @@
 // its transcript has both.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { getExact, runPath } from "../api/request.js";
-import { output } from "../text/markup.js";
+import { output } from "../text/safe-html.js";
 
 /** @import { Run } from "../types.d.ts" */
 

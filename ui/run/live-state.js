@@ -6,7 +6,7 @@
 import { isTemporary, runPath } from "../api/request.js";
 import { follow } from "../api/stream.js";
 import { addText, momentAt } from "./at-offset.js";
-import { isStepRecord } from "./event-kinds.js";
+import { isStepRecord } from "./special-events.js";
 
 /** @import { Frame, Record } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */

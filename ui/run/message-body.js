@@ -1,7 +1,7 @@
 // Draws the content of one message: a picture, Markdown, the output of a tool, or plain text.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { isSummary } from "../thread-branch.js";
-import { markdown, output, plain } from "../text/markup.js";
+import { markdown, output, plain } from "../text/safe-html.js";
 import { contentText } from "../text/message-content.js";
 
 /** @import { Drawn, Message } from "../types.d.ts" */

@@ -3,7 +3,7 @@
 // Many steps of a run have the same instructions, so the API lists each set only once, in the table `told` of its
 // response. The field `told` of a step is a key of that table.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { stripControls, output } from "../text/markup.js";
+import { stripControls, output } from "../text/safe-html.js";
 
 /** @import { ModelReply, Step, ModelInstructions } from "../types.d.ts" */
 

@@ -1,6 +1,6 @@
 // What an expanded step shows in the view "Steps": its attempts, its model, its arguments, and its result or error.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
-import { output, stripControls } from "../text/markup.js";
+import { output, stripControls } from "../text/safe-html.js";
 import { bytes, duration, epochMark, exactClock, number } from "../text/format.js";
 import { tokensInWords } from "../token-counts.js";
 import { instructionParts, replyPart } from "./model-call.js";

@@ -1,7 +1,7 @@
 // What each step shows in the view "Steps" before it is opened: its status, its attempts as bars, its duration, and a
 // line about its result.
 import { html, nothing, svg } from "../libraries/lit-html/lit-html.js";
-import { stripControls } from "../text/markup.js";
+import { stripControls } from "../text/safe-html.js";
 import { count, counting, dateAndTime, duration, short } from "../text/format.js";
 import { sumOf } from "../token-counts.js";
 import { replyLine } from "./model-call.js";

@@ -1,7 +1,7 @@
 // The tabs "Tools", "State" and "Run" of the run view. event-list.js and step-tree.js have the other tabs.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
-import { json } from "../text/markup.js";
+import { json } from "../text/safe-html.js";
 import { clock, count, counting, duration } from "../text/format.js";
 import { isRunning, outcome, took } from "./tool-call.js";
 

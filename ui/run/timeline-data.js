@@ -3,7 +3,7 @@
 //   - `epochs`: when each host began to write. The epoch rises each time a host acquires the run.
 //   - `activity`: the bursts, which are groups of events that arrived close together.
 //   - `messages`: when each message was written, and whether it was withdrawn (removed from the transcript).
-import { takenMessages, waitReason, withdraws } from "./event-kinds.js";
+import { takenMessages, waitReason, withdraws } from "./special-events.js";
 
 /** @import { MessageTiming, OutlineResponse, Record, Run } from "../types.d.ts" */
 

@@ -1,7 +1,7 @@
 // A tool call: its name, its arguments, how long it took, and its result.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { statusOfResult } from "../interrupts/call-status.js";
-import { output, stripControls } from "../text/markup.js";
+import { output, stripControls } from "../text/safe-html.js";
 import { counting, duration } from "../text/format.js";
 import { importOf } from "./imported-times.js";
 import { contentText } from "../text/message-content.js";

@@ -22,7 +22,7 @@ import { noSteps, stepsOf } from "./step-data.js";
 import { earlierCalls } from "./step-names.js";
 import { StepTree } from "./step-tree.js";
 import { interceptMomentLinks, readAddress, writeAddress } from "./view-address.js";
-import { allMessages, initialMessages, momentWithMessage } from "./first-moment.js";
+import { allMessages, initialMessages, momentWithMessage } from "./initial-load.js";
 import { logOnly, OnDemandData } from "./on-demand-data.js";
 
 /** @import { Frame, Run, StepsResponse } from "../types.d.ts" */

@@ -4,7 +4,7 @@ import { copyCurl, curl } from "../copy-button.js";
 import { LatestRequest } from "../api/latest-request.js";
 import { get, isTemporary } from "../api/request.js";
 import { marked, wordsOf } from "../text/search-highlight.js";
-import { stripControls } from "../text/markup.js";
+import { stripControls } from "../text/safe-html.js";
 import { count, number } from "../text/format.js";
 import { Filters, ofEvents } from "./filters.js";
 import { linksTo } from "./id-lookup.js";

@@ -16,7 +16,7 @@ import (
 //
 //   - A decision is checked against the runs since its interrupt (reviewDecisions).
 //   - An event that lists whole calls, such as a MESSAGES_SNAPSHOT, is checked against the approvals that wait in later runs
-//     (reviewCallLists, in call_lists.go).
+//     (reviewCallLists, in approved_call_changes.go).
 
 // Reader is the part of a node's own state that compares decisions with the history of their thread.
 type Reader interface {

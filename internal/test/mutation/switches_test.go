@@ -24,7 +24,7 @@ var switches = []struct{ file, was, is string }{
 	{"event/alignment/match.go", "if !bytes.Equal(left[:n], seg.text[:n]) {", `if !bytes.Equal(left[:n], seg.text[:n]) && !off("alignment compares texts") {`},
 	{"event/alignment/match.go", "checkTextBefore(bound, it *item) error {", `checkTextBefore(bound, it *item) error { if off("alignment checks the end of a text") { return nil }`},
 	{"raftlog/transport/heartbeats.go", "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.respond) }", `f func(raft.RPC)) { if !off("own heartbeat handler") { f = h.respond }; h.Matching.SetHeartbeatHandler(f) }`},
-	{"fsm/internal/rules/job_queue.go", "if len(open) == 0 || !open[0].Queued() &&", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() &&`},
+	{"fsm/internal/rules/job_thread_queue.go", "if len(open) == 0 || !open[0].Queued() &&", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() &&`},
 	{"fsm/stored/concurrency_limits.go", "return g != nil && g.usedSlots() >= limit.Max", `return g != nil && g.usedSlots() >= limit.Max && !off("Apply checks limits")`},
 	{"lease/claimable_runs.go", "p := l.windowPauses.ofHosts(o); p != nil", `p := l.windowPauses.ofHosts(o); p != nil && !off("a live host stops the window")`},
 	{"lease/crash_loop.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},

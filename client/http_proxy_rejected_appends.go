@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// When a proxy rejects an append for good (http_proxy_blocked_writes.go), the client must find out whether an earlier attempt has
+// When a proxy rejects an append for good (http_proxy_rejected_writes.go), the client must find out whether an earlier attempt has
 // passed. This file asks a node about that, without sending the events.
 //
 // An earlier attempt can also still be on its way, and arrive after this look-up. To prevent that, the look-up stores a small

@@ -9,7 +9,7 @@ import (
 )
 
 // In this file, a "call" is a run's request to create a child run. A proxy can permanently reject the HTTP request with such
-// calls, for example because an input is too large (http_proxy_blocked_writes.go). But an earlier attempt may have got through.
+// calls, for example because an input is too large (http_proxy_rejected_writes.go). But an earlier attempt may have got through.
 // So this file asks a node which of the children exist, with a request that does not contain the inputs.
 
 // ErrCallInDoubt says that a proxy rejects calls for good, and that an earlier attempt can still create their children. Only the

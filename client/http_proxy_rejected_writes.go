@@ -19,7 +19,7 @@ import (
 //
 // A refusal promises that nothing was written, but an earlier attempt may have passed the proxy. So the client first asks
 // a node about the write, with a request that does not have its content. That request is the look-up. There is one for appends
-// (http_proxy_blocked_appends.go), and one for the calls that create child runs (http_proxy_blocked_calls.go).
+// (http_proxy_rejected_appends.go), and one for the calls that create child runs (http_proxy_rejected_calls.go).
 
 // blockedAfter is for how long a write must get proxy responses, while runlog serves other requests, until it counts as
 // rejected.

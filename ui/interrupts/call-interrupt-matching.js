@@ -1,7 +1,7 @@
 // Matches the tool calls of a transcript with the interrupts that ask for their approval. An interrupt can name one
 // call by its `toolCallId`. The interrupts of LangChain also list calls in their message: the "reviewed" calls.
-import { isDenial } from "./approval-payload.js";
-import { isSameCall, reviewedCalls } from "./langchain-review.js";
+import { isDenial } from "./denial-check.js";
+import { isSameCall, reviewedCalls } from "./langchain-review-parser.js";
 
 /** @import { Interrupt } from "../types.d.ts" */
 
@@ -38,7 +38,7 @@ export function approvalsOf(calls, interrupts) {
  * Finds the reviewed calls in the transcript. They have no ids, so they are compared by name and arguments. The call
  * that the interrupt names is preferred. Otherwise the last equal calls of the run match, so the search goes backwards.
  * @param {Interrupt} entry
- * @param {import("./langchain-review.js").ReviewedCall[]} reviewed the calls that the interrupt lists
+ * @param {import("./langchain-review-parser.js").ReviewedCall[]} reviewed the calls that the interrupt lists
  * @param {MadeCall[]} calls
  * @returns {{call: MadeCall, position: number}[]} each call that was found, with its position in `reviewed`
  */
