@@ -30,7 +30,7 @@ func withoutNode(t *testing.T) *Gateway {
 // do.
 func TestStatusesComeFromTheTable(t *testing.T) {
 	t.Parallel()
-	allowed := map[string]bool{"problem.go": true, "health.go": true, "unavailable_node.go": true, "control_problem.go": true, "audit.go": true}
+	allowed := map[string]bool{"problem.go": true, "health.go": true, "unavailable_node.go": true, "subscription_errors.go": true, "audit.go": true}
 	fset := token.NewFileSet()
 	names, err := filepath.Glob("*.go")
 	below, belowErr := filepath.Glob("*/*.go")

@@ -61,7 +61,11 @@ class ThreadView {
     // `want(key)` returns the last loaded value, and loads again if the key is new. These two keys serve only for that.
     this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
     // The id of the oldest message that the model still gets in full.
-    this.viewStart = new LatestRequest((/** @type {string} */ _) => firstMessageAfterSummary(this.branch), frame.draw, frame.fail);
+    this.viewStart = new LatestRequest(
+      (/** @type {string} */ _) => firstMessageAfterSummary(this.branch),
+      frame.draw,
+      frame.fail,
+    );
     this.reloadSoon = throttled(() => this.#load(), frame.fail);
     this.cards = new InterruptCards(frame, this.reloadSoon);
     this.title = new Title(frame, () => this.#load());

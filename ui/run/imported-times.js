@@ -20,7 +20,8 @@ export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.im
  * @param {Run} run
  * @param {number} now
  */
-export const durationOf = (run, now) => (importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt);
+export const durationOf = (run, now) =>
+  importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt;
 
 /**
  * Returns the time of each event, or undefined if the run has no such times. An event without a timestamp has the time
