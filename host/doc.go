@@ -7,7 +7,7 @@
 //
 // A prompt passes through these files:
 //
-//	http.go, client_messages.go       a client sends a message
+//	acp_http_endpoint.go, client_messages.go       a client sends a message
 //	prompt_handler.go, run_create.go          the message becomes a run
 //	turn_begin.go, turn_prepare.go    the host waits for the previous turn, and closes what it has left unfinished
 //	session_restore.go                the agent loads the session, if necessary, from the record in session_record.go

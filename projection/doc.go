@@ -6,7 +6,7 @@
 // # Files
 //
 // Begin with fold.go, which has the [Fold] interface, and then read transcript.go. Its Apply shows the way of an event: it is
-// parsed (agui_fields.go), gets unique ids (unique_ids_events.go), has its chunks expanded (agui_chunks.go), and then changes the
+// parsed (agui_event_parser.go), gets unique ids (unique_ids_events.go), has its chunks expanded (agui_chunks.go), and then changes the
 // messages. The prefix of a file names its group. These groups compute projections:
 //
 //	fold        the interface, checkpoints, and folds over a thread

@@ -14,7 +14,7 @@ import (
 //
 // A claim that finds ready runs gets picks: the leader only chooses the runs, and the claim's node proposes the command that
 // acquires them. A claim that already waits when a run is created gets an assignment: the leader adds the acquiring command to
-// the entry that creates the run (claim_assignment.go). This saves a commit between a request and its agent.
+// the entry that creates the run (claim_at_run_creation.go). This saves a commit between a request and its agent.
 type assigner struct {
 	lessor *lessor
 	state  interface {

@@ -77,7 +77,7 @@
 //	its output   live_message.go, reasoning.go, step_results.go, token_usage.go, tracing.go
 //	records      step_record.go, start_records.go, journal.go, step_history.go, steps_of_earlier_resumes.go
 //	replay       replay_order.go, replay_check.go, determinism_warnings.go, slow_replay_warning.go
-//	waits        sleep.go, inbox.go, child_calls.go, defer.go, wait.go, wait_*.go, clock.go
+//	waits        sleep.go, inbox.go, child_calls.go, deferred_child_run.go, wait.go, wait_*.go, clock.go
 //	errors       errors.go, failures.go, error_codec.go, public_error.go, panics.go, cancel_reasons.go
 //	model input  history_and_interrupts.go, prompt.go, summary_steps.go, run_inputs.go, approved_calls.go
 //	for tests    crash_points.go, test_clock.go

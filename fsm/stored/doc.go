@@ -21,14 +21,14 @@
 //	runs       run*.go, framing_and_closing_events.go, producer.go
 //	records    segment*.go, compressed_records.go, change_feed.go
 //	threads    thread_head.go, interrupt.go
-//	scheduler  dispatch_codec.go, takeover_codec.go, job*.go, agent_settings.go, schedule_codec.go
+//	scheduler  dispatch_codec.go, crash_loop_codec.go, job*.go, agent_settings.go, schedule_codec.go
 //	streams    stream_head.go, subscription.go
 //	cluster    cluster_members.go, access_key.go, named_lock.go
 //	archive    archive_state.go, pack*.go
 //
 // What each node derives from these values:
 //
-//	in memory  open_runs.go, call_tree.go, inbox.go, concurrency_*.go, timeouts.go, schedule_index.go, stream_expiry.go
+//	in memory  open_runs.go, call_tree.go, queued_message_inbox.go, concurrency_*.go, timeouts.go, schedule_index.go, stream_expiry.go
 //	names      name_*.go, hash_set.go: which ids exist, and the proof that an id does not
 //	indexes    label_index.go, ended_index.go, thread_id_index.go, root_thread_index.go, archive_queue.go, index_progress.go,
 //	           start_time_lookup.go

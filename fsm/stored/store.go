@@ -19,7 +19,7 @@ import (
 type Store struct {
 	*badgerdb.DB
 	Packer  *packer // compresses and decompresses values
-	Flushes uint64  // the number of the last flush: see flush_counter.go; only the flusher uses it
+	Flushes uint64  // the number of the last flush: see lost_flush_detection.go; only the flusher uses it
 
 	openedAt  uint64        // the number of the last flush when the store was opened
 	threadIDs indexProgress // how much of the index of thread ids is built

@@ -21,7 +21,7 @@ import (
 
 // A subscription watches streams or ready runs. When there is new work, it "wakes" its consumer, for example with a
 // webhook. The Durable Streams protocol reserves the control routes below /v1/stream/__ds/ for this. This file dispatches
-// them, and creates, shows, changes and deletes subscriptions. subscription_wake.go serves the consumers that were woken.
+// them, and creates, shows, changes and deletes subscriptions. subscription_claim_ack.go serves the consumers that were woken.
 
 // Subscriptions is what the gateway needs to know about a node's subscriptions. The node's state can be behind the
 // committed log.

@@ -16,7 +16,7 @@ import (
 
 // Wrap changes a gateway's configuration, so that the gateway traces its writes, and the reads of the events that these wrote.
 func (t *Tracer) Wrap(c *gateway.Config) {
-	// If ended runs are exported as traces (endExport is set), each new run must also store its parent span: see trace_parent.go.
+	// If ended runs are exported as traces (endExport is set), each new run must also store its parent span: see run_parent_span.go.
 	if t.endExport != nil {
 		c.Log, c.Reader = parentSettingLog{c.Log, c.Reader, t.sampler}, parentAddingReader{c.Reader, t.sampler}
 	}

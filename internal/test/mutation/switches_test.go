@@ -40,7 +40,7 @@ var switches = []struct{ file, was, is string }{
 	{"raftlog/transport/batching.go", "if len(args.Entries) == 0 ||", `if len(args.Entries) == 0 || off("long messages") ||`},
 	{"raftlog/failover/partitioned_leader.go", "starved := s.Starved != nil", `starved := !off("starved followers elect") && s.Starved != nil`},
 	{"raftlog/failover/partitioned_leader.go", "!status.Exporting", `(!status.Exporting || off("an export causes no election"))`},
-	{"raftlog/transport/follower_progress.go", "!p.installing.Load()", `(!p.installing.Load() || off("a restore causes no election"))`},
+	{"raftlog/transport/follower_own_lag.go", "!p.installing.Load()", `(!p.installing.Load() || off("a restore causes no election"))`},
 }
 
 // mutations name the test that must fail without a mechanism. With nodes and real clients, other things can fail too. So

@@ -9,7 +9,7 @@ import (
 )
 
 // A turn is a user message with all that follows it. A MESSAGES_SNAPSHOT ("snapshot") has the whole conversation, and does not say where
-// the turn of the current run begins. This file finds that position, and counts the tool calls of the turn. unique_ids_earlier_turns.go
+// the turn of the current run begins. This file finds that position, and counts the tool calls of the turn. unique_ids_unseen_turns.go
 // needs both to tell the run's calls from older calls with the same id.
 
 // turnIDs is what [uniqueIDs] knows about the turn of the current run.
