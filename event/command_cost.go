@@ -33,6 +33,9 @@ func Cost(encoded []byte) int {
 // metadataCost is the additional cost of a patch, which writes the complete metadata.
 func metadataCost(int, func() Command) int { return MaxMetadataBytes }
 
+// firingCost is the additional cost of a [FireSchedule]. Beside the new run, it writes the progress of the schedule.
+func firingCost(int, func() Command) int { return costFixed }
+
 // closingCost is the additional cost of a verdict that ends a run. Apply then writes closing events, which end the run's open
 // messages and tool calls, and the run itself. The verdict limits them to MaxBytes.
 func closingCost(_ int, decode func() Command) int {

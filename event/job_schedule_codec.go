@@ -29,7 +29,8 @@ func ReadSchedulePlan(r *encoding.Reader) SchedulePlan {
 	}
 }
 
-// encode writes one of these kinds. A flag is a boolean, and the part in brackets after it is there only if it is true:
+// encode writes the fields of the command. Its kind is PutRetainedSchedule if the plan has a RetainMs, and otherwise PutSchedule.
+// A flag is a boolean, and the part in brackets after it is there only if it is true:
 //
 //   - PutSchedule: id; plan; key; revocable flag; paused flag [flag]. A plan is cron, zone, input, agent, key and max
 //     varint of its limit, priority, timeoutMs varint, and metadata
@@ -83,7 +84,3 @@ func decodeFireSchedule(w *wireDecoder) Command {
 	}
 	return c
 }
-
-// firingCost is what a [FireSchedule] adds to its [Cost], the most bytes that it can write to the state. Beside the new run, it
-// writes the progress of the schedule.
-func firingCost(int, func() Command) int { return costFixed }

@@ -98,8 +98,8 @@ func (c *call) arguments() string {
 // the first one, unless it only repeats the input: then the first one usually names the tool.
 func (c *call) displayName() string {
 	switch {
-	// If the agent sends a name only after the call was written under another one, the name is ignored. It alone is no reason to
-	// write the call again.
+	// Use the agent's name, unless the log already has the call (loggedInput is set) under another name. A late name is ignored,
+	// because the call would have to be written again only to show it.
 	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name):
 		return c.name
 	case c.title != "" && !jsonContains(c.arguments(), c.title):
