@@ -205,8 +205,8 @@ const changesRunsOrQueue = (event) =>
   event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued");
 
 /**
- * Converts turns that others follow. `toUIMessages` leaves tool calls open in the last reply of a list, so a temporary
- * user message at the end closes them.
+ * Converts older turns, which the chat shows before its other messages. `toUIMessages` leaves tool calls open in the
+ * last reply of a list, so a temporary user message at the end closes them.
  * @param {import("../types.js").Branch} older
  */
 const olderUIMessages = (older) =>

@@ -72,8 +72,8 @@ function returnPointOf(list, state, { removesTurns }) {
   if (removesTurns === "never") return undefined;
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
-  // With "ifShown", the list removes only turns that this frontend has loaded. If its last run is still queued, that
-  // run has no branch. The newest branch then counts as loaded if the user has removed one of its messages.
+  // With "ifShown", the list removes only turns of the `shown` branch. That branch is missing while the frontend's last
+  // run is still queued. The newest branch then counts as shown if the user has removed one of its messages.
   const shown = state.shown ?? (hasMessage(newest.logged, firstRemovedMessageId(list, state)) ? newest : undefined);
   // If the log has a message that is being sent, `editIndexIn` finds the position by its id, and no guess is needed.
   const isLocatedById =
@@ -84,7 +84,7 @@ function returnPointOf(list, state, { removesTurns }) {
 
 /**
  * Returns where the earlier turns of a list end in the log. It returns undefined if the log lacks their last turn, or
- * if that turn ends the loaded or the newest branch, so that the list only continues it.
+ * if that turn ends the shown or the newest branch, so that the list only continues it.
  * @template {Version} V
  * @param {List} list
  * @param {V} shown
@@ -95,7 +95,7 @@ function pointAfterEarlierTurns(list, shown, { newest, followed }) {
   const lastUserMessage = list.earlier.findLast(isUser);
   // Without an earlier user message, the user has gone back to the start.
   if (!lastUserMessage) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
-  // Prefer the loaded branch. If that lacks the last earlier turn (`endIn` finds none), take the branch that has it.
+  // Prefer the shown branch. If that lacks the last earlier turn (`endIn` finds none), take the branch that has it.
   const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
   const end = turnIn(parent.logged, lastUserMessage)?.end;
   const continues = end === parent.logged.length && (parent === shown || parent === newest);
@@ -112,12 +112,13 @@ function pointAfterEarlierTurns(list, shown, { newest, followed }) {
 function hasMissedReply({ sending }, shown, { thread, newest }) {
   const [userMessage, ...reply] = lastTurnOf(shown.logged);
   // For example, the log has `Q1 A1`, and the frontend posts `Q1 Q2`. No reply separates the two user messages, so both
-  // are in `sending`. That is the sign of an absent reply: `sending` has the last user message of the loaded branch
-  // before its end, or has that of the newest branch directly before its end.
+  // are in `sending`. So the list lacks a reply if `sending` has a logged user message like Q1. That is either:
+  //   - the last user message of the shown branch, anywhere before the last message of `sending`, or
+  //   - the last user message of the newest branch, directly before the last message of `sending`.
   const resendsUserMessage = hasMessage(sending.slice(0, -1), userMessage.id);
   const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === sending.at(-2)?.id;
   if (!resendsUserMessage && !followsNewestUserMessage) return false;
-  // If the frontend has loaded a finished reply with text, the user has removed it on purpose.
+  // If the frontend has received a finished reply with text, the user has removed it on purpose.
   const isRemoved =
     shown === newest && !thread.activeRun && reply.some(({ role, content }) => role === "assistant" && content);
   return !isRemoved || reply.some(({ toolCalls }) => toolCalls?.length);

@@ -86,8 +86,8 @@ export async function requestLease(host, wanted) {
     }
     return heldRun;
   } catch (error) {
-    // The caller has named no thread, and the run exists in one. Request the lease again with that thread, because a
-    // run that is taken over keeps its thread.
+    // Only one error has a remedy: the caller has named no thread, and the run exists in one. A run that is taken over
+    // keeps its thread, so the second request names that thread.
     if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
     return requestLease(host, { ...wanted, threadId: error.problem?.run.threadId });
   }

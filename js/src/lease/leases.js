@@ -23,7 +23,10 @@ import { heldRunOfClaim, requestLease } from "./held-run-creation.js";
  *   ("claimed", which is unrelated to the claims of `serve`), or write to it ("written")
  */
 
-/** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
+/**
+ * The time that an acquisition may take in addition to its `waitMs`. After that, the serverless platform has probably
+ * ended its request, and other acquisitions of the run stop waiting for it.
+ */
 const maxAcquireMs = 90_000;
 /** The time between two checks of a run that somebody else holds. */
 const pollMs = 100;
@@ -38,7 +41,7 @@ export class Leases {
   #defaults;
   #holder;
   /**
-   * The acquisitions in progress, by run. Those of the same run wait for each other.
+   * The acquisitions in progress, by run. A later one for the same run waits for `over`, but not past `until`.
    * @type {Map<string, { over: Promise<unknown>, until: number }>}
    */
   #acquiring = new Map();
@@ -61,8 +64,9 @@ export class Leases {
   }
 
   /**
-   * The name under which this process holds leases. It is created at its first use. Cloudflare Workers have no random
-   * values while a module loads, and all copies of a snapshot would get the same name.
+   * The name under which this client holds leases. It is created at its first use, and not while the module loads.
+   * Cloudflare Workers have no random values then. And a platform that starts processes from a memory snapshot would
+   * give all of them the same name.
    */
   get holder() {
     this.#holder ??= `js-${crypto.randomUUID()}`;
@@ -75,7 +79,7 @@ export class Leases {
     return this.kept.filter((heldRun) => !heldRun.over);
   }
 
-  /** The runs that this client holds, or is still releasing. */
+  /** The runs that this client holds, or is still releasing. A run's `keeper` is the `Leases` that renews it. */
   get kept() {
     return [...processHeldRuns].filter((heldRun) => heldRun.keeper === this);
   }
@@ -234,7 +238,7 @@ export class Leases {
    */
   #adoptLease(heldRun, use, renewer) {
     heldRun.use = use;
-    // `keeper` is the `Leases` that has renewed the run so far. `shared` says that several clients have used it.
+    // `shared` says that several clients have used the run.
     heldRun.shared ||= heldRun.keeper !== undefined && heldRun.keeper !== this;
     // If the keeper or the renewer changes, the old renewer must stop watching the run.
     if (heldRun.keeper !== this || this.#renewers.get(heldRun) !== renewer) keeperOf(heldRun)?.dropped?.(heldRun);

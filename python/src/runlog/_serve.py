@@ -50,10 +50,10 @@ class Serving:
         If its task is cancelled, it releases the runs.
         """
         has_claims = not self._leases.stopping.done()  # a client that has stopped already sends no claim
-        # A drain or a close of the client waits for the end of `serving`. `all_dropped` waits for the end of
-        # `claiming`, and until the host has finished with all its runs.
+        # `serving` makes a drain or a close of the client wait until this host has said that it leaves.
         with self._leases.serving():
             try:
+                # `claiming` tells `all_dropped` that more runs may come. `all_dropped` waits until none is left.
                 with self._leases.claiming():
                     await self._claim_until_stop()
                 if self._leases.stopping.done():

@@ -103,6 +103,7 @@ class Verdicts:
         has_led_to_reply = attachment.has_succeeded_with_model and self._has_reply(attachment, run)
         is_blamed = call.blamed == "attachment" or (call.blamed == "size" and not has_led_to_reply)
         is_certain = is_blamed and call.reason not in self._unrelated_reasons
+        # The weaker the evidence, the more rejections the attachment survives.
         if not is_certain and self._is_unlikely(suspect):
             allowed_failures = _MAX_UNLIKELY_FAILURES
         elif has_led_to_reply and not suspect.is_quoted():
@@ -170,8 +171,12 @@ def _was_sent(attachment: Attachment, turn: int) -> bool:
 
 
 def _record_calls(attachment: Attachment, calls: list[ModelCall], *, has_reply: bool) -> ModelCall | None:
-    """Records the calls that one run has made with an attachment. Returns the call that counts against it, if any."""
-    # Once the model has replied to the attachment, only the last model step can count against it.
+    """Returns the call of a run that counts against an attachment, if any. Otherwise a success accepts the attachment.
+
+    `calls` are the run's calls with that attachment. Any success among them sets `has_succeeded_with_model`.
+    """
+    # `calls` can have failures of other steps or of the agent, whose code may have called a model. Once the model has
+    # replied to the attachment, these are ignored, and only the last step of a model call can count against it.
     if has_reply:
         calls = [call for call in calls if not call.is_outside_model_step]
     rejected_call = _last_rejected(calls[-1:] if has_reply else calls)

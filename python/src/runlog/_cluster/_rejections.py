@@ -1,7 +1,9 @@
 """Finds the outcome of a write that a proxy rejects for good, for example because of its size.
 
 An earlier attempt of the same write may have passed the proxy, or may still arrive. So only a node can say what is
-stored. The client asks it with a small request that lacks the rejected content.
+stored. The client asks it with a small request that lacks the rejected content, a *look-up*.
+
+Two kinds of writes have a look-up: an append, and a request with *calls*, each of which creates a child run.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -15,13 +17,14 @@ LookUp = Callable[[RunlogError, bool], Awaitable[JsonObject | None]]
 It returns the result of the write if that was carried out, and None if it never will be.
 """
 
+# The placeholder event of a look-up. Once it is stored, it is a "fence": it keeps a delayed append from being stored.
 _FENCE = b'[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]'
 _IMPOSSIBLE_TAIL = 2**53 - 1  # no run has this tail, so an append that expects it writes nothing
 _NOT_STORED = ("offset_conflict", "run_ended", "run_not_found")
 
 
 class CallInDoubt(RunlogError):
-    """A rejected call has an unknown outcome, and can still create its child.
+    """A proxy has rejected the call of a child run, but an earlier attempt of the request can still create the child.
 
     Only the end of the run prevents that, so the step of the call must not fail.
     """
@@ -79,7 +82,7 @@ async def look_up_append(
     # One request does both: it finds out whether the append is stored, and writes the fence if one is needed.
     needs_fence = is_outcome_unknown and on_fence is not None
     code = (await post_placeholder(headers, writes=needs_fence)).get("code")
-    # Without a code, the fence is stored, so the append never will be.
+    # Only a problem has a code. So without one, the node has stored the fence, and will never store the append.
     if code is None and on_fence:
         on_fence()
         return None

@@ -65,7 +65,7 @@ class Renewer:
                     self._renew(http, holder, held_runs[first : first + _RENEWALS_PER_REQUEST])
 
     def _renew(self, http: httpx.Client, holder: str, held_runs: list[HeldRun]) -> None:
-        """Tries each node once."""
+        """Renews some leases with one request. After a failure, it tries the next node."""
         leases = [{"runId": held_run.run_id, "epoch": held_run.epoch} for held_run in held_runs]
         body = to_bytes({"holder": holder, "runs": leases})
         for _ in range(max(self._nodes.count, _MIN_ATTEMPTS)):

@@ -45,7 +45,7 @@ class IdleRelease:
     async def try_release(self, waits: list[Wait], seconds_left: float, *, has_reacted: bool) -> bool:
         """Releases a run that only waits, if that is useful and safe.
 
-        `waits` are the run's open waits. Of those for running children, it can have as few as one.
+        `waits` are the run's open waits. The list can omit most of the waits for running children, which are all alike.
         `seconds_left` is the time until the first wait ends. `has_reacted` says that the agent has had its time to
         react to its last result (see `seconds_until_allowed`).
 

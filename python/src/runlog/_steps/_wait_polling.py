@@ -6,10 +6,10 @@ node.
 
 Terms:
 - A *call* is the step that waits for a child run, and an *inbox* is the step that waits for a message.
-- An inbox *takes* messages only while the agent awaits it. An *unawaited* one, as after a lost race, is still polled
-  for (`needs_message_poll`), but only until it has missed a message, to warn of that.
-- A run can have thousands of calls. `representatives()` returns the open waits without most of those whose children
-  are running. `running_children` has all of those, and `update_child` keeps both up to date.
+- An inbox *takes* a message only while the agent awaits it. If the agent stops that, for example because another wait
+  has won a race, the inbox is *unawaited*. The poller then looks for one more message, only to warn that it is missed.
+- A run can have thousands of calls whose children are running. `running_children` has them all. `representatives()`
+  returns the open waits, but omits most of these calls. `update_child` keeps both up to date.
 """
 
 import asyncio
@@ -113,7 +113,7 @@ class WaitPoller:
             self._waits.running_children, message=any(wait.needs_message_poll for wait in inboxes)
         )
         if not conditions:
-            return  # an inbox has just lost its race
+            return  # the inboxes have just become unawaited, and no child is running
         response = await self._requests.watch(conditions, POLL_TIME)
         self._record_ended_calls(response.get("calls") or (), self._waits.running_children)
         if response.get("message"):

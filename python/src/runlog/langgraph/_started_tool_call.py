@@ -3,7 +3,8 @@
 After the failure, a person can decide on the interrupt again, and differently. The tool then either continues its old
 step with the same idempotency key, or the graph only gets its old outcome.
 
-A *call key* identifies a tool call in the graph's state: `NAMESPACE CALL_ID CHECKSUM COUNT`.
+A *call key* identifies a tool call in the graph's state: `NAMESPACE CALL_ID CHECKSUM COUNT`. The checksum covers the
+tool's name and arguments. In all functions, `repeat` is false for a tool that the user has listed in `no_repeat`.
 """
 
 from collections.abc import Sequence
@@ -77,7 +78,7 @@ class StartedCall:
         """Returns whether the tool may run again after a changed decision.
 
         `call_key` is its call key now. `interrupt_ids` are the interrupts that were raised inside the tool. There are
-        none if the approval came before the tool, as with middleware. `repeat` is false for a tool in `no_repeat`.
+        none if the approval came before the tool, as with middleware.
         """
         if self.answers is None:
             return False  # it is unknown what the last attempt was allowed to do

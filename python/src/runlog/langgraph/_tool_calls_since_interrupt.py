@@ -44,8 +44,8 @@ class StartedCalls:
     ) -> None:
         """Begins with the state at the interrupt.
 
-        `effects` has the calls that had begun before an earlier rollback, by their ids, as the fields of a
-        `StartedCall`. `values_at_interrupt` are the values of the graph's channels. `load` decodes a stored value.
+        `effects` has the calls that had begun before an earlier rollback: it maps the id of each to the stored fields
+        of its `StartedCall`. `values_at_interrupt` are the values of the graph's channels. `load` decodes a value.
         """
         self.before_interrupt: dict[str, StartedCall] = {}
         """The calls that the model had made before the interrupt, by their ids."""
@@ -103,7 +103,8 @@ class StartedCalls:
         if not started:
             return
         if "begin" in record or slash:  # any record but the end of the tool's own step
-            # A record with `result` lacks its value, which is in a TOOL_CALL_RESULT event. So a copy would be useless.
+            # Copy the record for the call's next attempt. Skip a record with the field `result`: the value of its step
+            # is in a TOOL_CALL_RESULT event, which the copy would lack.
             if not own and "result" not in record:
                 started.records = [*started.records, _renamed(record, started.name + slash + inner)]
         else:
