@@ -48,6 +48,7 @@ export class PromptBuilder {
 
   /** @param {any[]} parts of a reply from `toUIMessages`, which begins each model call with a `step-start` */
   async addReply(parts) {
+    // `endOfReply` gets the results of a provider's tools whose own model call has no `step-start`.
     const endOfReply = new ModelCall();
     let modelCall = endOfReply;
     for (const part of parts) {

@@ -78,8 +78,8 @@ export async function readMessages(nodes, heldRun, claimed) {
 }
 
 /**
- * Returns the summarized conversation of a run, or else the summary that is due. It sets the run's `view`, so that
- * later reads end at the same offset.
+ * Returns the summarized conversation of a run, or else the summary that is due. It stores the options of this read in
+ * `heldRun.view`, so that `readRunHistory` reads up to the same offset.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {StoredSummary | undefined} newest the newest summary that this run has stored
@@ -118,11 +118,11 @@ export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter })
   const thread = await readThread(nodes, threadId, init);
   const run = { runId, resume: decisionsIn(input) };
 
-  // Get the branch up to the run's first event, which has the user message. If the agent has read a summarized
-  // conversation, `heldRun.view` has the options of that read, and they apply here, too. Otherwise an adapter can reuse
-  // the cached branch. It gets the interrupts of the runs before the last one of that branch.
-  // `tail` is the number of the run's events. So `at` is 0 if RUN_STARTED is not in the log yet.
+  // Get the branch up to the run's first event, which has the user message. An adapter reuses the branch that
+  // `readMessages` has kept, unless `readSummarized` has set `heldRun.view`, the options of a summarized read.
   const initial = forAdapter && !heldRun.view && initialBranches.get(heldRun);
+  // A kept branch lacks interrupts, so it gets those of the runs before its last one. A new read has `at: 0` if the
+  // run has no events yet (`tail` is their number), and the options in `view` override `runId` and `at`.
   const branch = initial
     ? { ...deepCopy(initial), interrupts: interruptsOf(thread, initial.runIds.slice(0, -1)) }
     : await readBranch(nodes, thread, { ...init, runId: firstRunOf(heldRun), at: Math.min(tail, 1), ...heldRun.view });

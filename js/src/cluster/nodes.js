@@ -126,7 +126,7 @@ export class Nodes {
     // Short requests need a slot, which limits how many of them a client sends at once.
     const slots = this.#requestSlots.slotsFor(path, init);
     const retries = new RetryPolicy(path, init, this.#urls.length);
-    // It gets each failure, and returns an error if a proxy will never pass this request on, such as a too large one.
+    // `findRejection` returns an error if a proxy will never pass this request on, for example because it is too large.
     const findRejection = this.#proxyRejections.watch(init, this.#urls.length);
     let { isUnknown = false } = init;
     let hasRenewedCredential = false;

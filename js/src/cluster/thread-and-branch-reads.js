@@ -1,7 +1,8 @@
 // Reads the state of a thread, and the history of a branch. A branch is a run and the runs before it, and its history
 // has their messages and interrupts. All ids are those of the cluster.
 //
-// If a model reuses the id of a tool call, a transcript adds a suffix to it. `asSent` removes that suffix.
+// A run that is not executed is either still *queued*, or *skipped*: it has ended before its turn, for example because
+// it was cancelled, or because the inbox of an open run has taken its messages.
 import { asSent } from "../conversation/tool-call-ids.js";
 import { hasCode } from "../errors.js";
 import { conversationCacheOf } from "./conversation-cache.js";
@@ -10,9 +11,8 @@ import { runPath, threadPath } from "./api-paths.js";
 /** @import { History, Init, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
- * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has only the newest run that has
- *   left the queue to be executed. A newer run is still queued, or is "skipped": it has ended before its turn, for
- *   example because it was cancelled, or because the inbox of an open run has taken its messages
+ * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has only the newest run that is
+ *   neither queued nor skipped
  * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with
  *   the oldest run
  * @typedef {{ turns: number, before?: string, from?: string }} Page some turns of a branch
@@ -41,7 +41,7 @@ export async function readThread(nodes, threadId, init) {
   const thread = await read("limit=1");
   let page = thread;
   for (;;) {
-    // A skipped run has left the queue without starting, and a run that waits for "thread" is still in the queue.
+    // A run that waits for "thread" is queued.
     const started = page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread");
     const run = started ?? thread.activeRun;
     if (run || !page.nextCursor)
@@ -115,8 +115,9 @@ export function interruptsOf({ interrupts }, runIds) {
  */
 export function interruptsOfPage(interrupts, messages, isNewest) {
   const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
-  // Suppose only another branch has used the id of a call before. The interrupt then has that id with a suffix, but
-  // the page has it without one. So the newest page also tries the id without its suffix.
+  // If a model reuses the id of a tool call, a transcript adds a suffix to it. Suppose only another branch has used the
+  // id before. The interrupt then has the id with a suffix, but the page has it without one. So the newest page also
+  // tries the id without its suffix (`asSent`).
   const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id)));
   return interrupts.filter(
     ({ interrupt, status }) =>

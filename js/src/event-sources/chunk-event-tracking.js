@@ -31,7 +31,7 @@ const maxOpen = 1024;
  *
  * For example, three events of one agent give these results. A chunk that continues a stream is a `delta`, which a
  * replay may divide differently. One that opens a stream is `strict`: a replay must have it in the same position.
- * `closes` is the part of `bounds` whose streams end at the event.
+ * `strict` is the default of a `ParsedEvent`. `closes` is the part of `bounds` whose streams end at the event.
  *
  *   event                            kind     key   bounds   closes
  *   TEXT_MESSAGE_CHUNK with id 1     strict   m1    m1
@@ -71,7 +71,7 @@ export class ChunkStreams {
     }
     this.#close(parsed);
     if (!hasId) {
-      parsed.hasNoStream = true;
+      parsed.hasNoStream = true; // the chunk belongs to no text, so a replay compares all its fields
       return;
     }
     parsed.key = prefix + id;

@@ -2,7 +2,8 @@
 // these events to the run. One loop reads the source into a queue, and another one appends what is queued.
 //
 // A source has no step records. After a takeover, the agent either repeats all its events, which are then compared with
-// the log (`onTakeover: "replay"`), or sends only the new ones (`"continue"`).
+// the log (`onTakeover: "replay"`), or sends only the new ones (`"continue"`). `heldRun.replay()` starts that
+// comparison: from then on, `append` writes only the events that the log lacks.
 //
 // `heldRun.served` is true for a run of `serve`. If this host releases such a run, the cluster assigns it to a host
 // again. `heldRun.tail` is the number of events in the log, so above 1 the log has more than RUN_STARTED.
@@ -173,7 +174,7 @@ class SourceReader {
 
   /** @param {any} event */
   #track(event) {
-    // From `replay()` on, `append` compares the events with the log, and writes only those that the log lacks.
+    // The comparison with the log begins at the source's first event.
     if (!this.hasEvents && this.#replays) this.#heldRun.replay();
     this.lastEvent = event;
     if (event.type === "TOOL_CALL_RESULT" && this.#replays && this.#heldRun.served) {

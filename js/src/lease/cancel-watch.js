@@ -28,8 +28,8 @@ export class CancelWatch {
    */
   #heldRuns = new Map();
   /**
-   * The cancelled runs that the cluster has reported. A poll lists them, or the cluster would report them again at
-   * once.
+   * The cancelled runs that the cluster has reported. Each poll sends their ids as `known`, so that the cluster does
+   * not report them again at once.
    * @type {Map<string, { epoch: number, until: number }>}
    */
   #reported = new Map();

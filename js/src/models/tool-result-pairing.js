@@ -5,6 +5,8 @@
 // A call is *paired* once a request has had its result. It can have a result before that, from an earlier host. A
 // *silent* request, such as that of a guardrail, stays out of the conversation, and so do the tool calls of its reply.
 //
+// `steps.toolPlaces` has the id of each call whose durable tool has begun, with the scope in which it was called.
+//
 // tool-result-matching.js finds the call of one result, and tool-result-storing.js stores the result.
 import { shortIdOf } from "../conversation/tool-call-ids.js";
 import { canonicalJson } from "../json.js";
@@ -83,6 +85,7 @@ class ResultPairing {
     await this.#trackCallsOfEarlierRuns();
     const pairedIds = [];
     for (const sent of this.#possiblyNew(results)) {
+      // The log has a short id in place of one that is too long.
       const loggedId = (await shortIdOf(sent.id)) ?? sent.id;
       const call = findCallOfResult([...this.#calls.values()], sent, loggedId, sender);
       if (!call) continue;
@@ -148,7 +151,7 @@ class ResultPairing {
       name,
       nameAndArgs: nameAndArgsOf({ name, args }),
       replyId: reply.messageId,
-      resultsDigest: reply.askedAt,
+      resultsDigest: reply.askedAt, // the stored name of that digest
       hasResult: isReplayed && isInConversation && !this.#idsLeftOpen.has(id),
     }));
   }

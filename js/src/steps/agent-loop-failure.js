@@ -19,7 +19,7 @@ export class LoopFailure {
   /** Whether this host has called the step that stores `#earlierError`. */
   #isReplayed = false;
   /**
-   * The last model call. The step that gives up repeats its error.
+   * The last model call, which agent-loop-steps.js sets. The step that gives up copies its `mark`.
    * @type {Attempt | undefined}
    */
   lastModelAttempt;

@@ -1,9 +1,9 @@
 // The step `inbox` returns the user messages that are queued behind the run. If none is queued, it waits for one, until
 // its deadline or until its AbortSignal aborts.
 //
-// An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. If the agent has
-// passed no AbortSignal to say so, `task.audience` (lost-race-detection.js) finds out whether any code still awaits the
-// inbox.
+// An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. The agent can say so
+// with an AbortSignal. An inbox without one has an *audience* instead: an object of lost-race-detection.js that finds
+// out whether any code still awaits the inbox.
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { Inbox } from "./inbox.js";
@@ -35,10 +35,10 @@ export class InboxStep {
     const { outbox, waits } = this.#parts;
     const { name, scope, audience } = task;
     while (!isAborted(task)) {
-      // `take` returns the inputs of the queued runs, or an empty list if there are none. It returns undefined if some
-      // are queued, but no code awaits the inbox.
       // A queued message must win a race against a later timeout. So `look` lets no other wait end during the request.
       const inputs = await waits.look(this.#inbox.take(task));
+      // `inputs` are those of the queued runs. The list is empty if no run is queued. It is undefined if some are
+      // queued, but no code awaits the inbox.
       if (inputs?.length) {
         await scope.order.live(); // `take` has stored the record, and earlier results reach the agent first
         return { step: name, value: inputs };
@@ -46,7 +46,7 @@ export class InboxStep {
       if (until === undefined || isAborted(task) || hasWonRace(audience)) break;
 
       const isQueuedButNotAwaited = !inputs;
-      // The agent may have begun to await the inbox again during the request.
+      // The audience has changed since `take` asked it, so the agent may await the inbox again. Try once more.
       if (isQueuedButNotAwaited && audience?.hasChanged) continue;
       const end = await this.#waitForChange(task, audience, until, isQueuedButNotAwaited);
       if (!end.message) break;

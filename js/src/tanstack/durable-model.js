@@ -41,7 +41,7 @@ export class ModelCalls {
   hasRun = false;
   /**
    * The ids that new tool calls must not have: those of open calls, and of calls with an interrupt. `chat` names an
-   * interrupt after its call, so an old decision would fit a new call with the same id.
+   * interrupt after its call, so an old decision would fit a new call with the same id. invoke.js sets this.
    * @type {Set<string>}
    */
   takenIds = new Set();
@@ -121,7 +121,8 @@ export class ModelCalls {
     this.#recorder = recorder;
     this.hasRun = true;
     attempt.usage = usageOf(adapter);
-    // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
+    // The "mark" is a set of fields that name the prompt's attachments. `endStep` stores it, and later runs learn from
+    // it which attachments the model accepts.
     attempt.mark = await markOf(options.messages, adapter.model);
     /** @type {any[]} */
     const chunks = [];

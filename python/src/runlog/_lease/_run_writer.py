@@ -2,6 +2,9 @@
 
 There are two kinds of writes. A commit, such as a step record, has a caller that waits until it is stored. Live events,
 such as the deltas of a text, have none, and can come from any thread.
+
+The log accepts or rejects an append as a whole. So only small, valid events *share* an append with their neighbours. An
+event that the log may reject is sent *alone*. The sender is *broken* after a lasting error or `close`.
 """
 
 import asyncio

@@ -14,7 +14,8 @@ from ._scope_history import HistoryEntry
 class RemainingHistory:
     """A history that shrinks during the replay.
 
-    `calls`, `cancels` and `results` name the steps of unreplayed entries.
+    `calls`, `cancels` and `results` name the steps of unreplayed entries. When the code repeats a call or a cancel, the
+    user of this class, such as `ReplayOrder`, removes the name from `calls` or `cancels` itself.
     """
 
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:

@@ -107,7 +107,7 @@ class Scopes:
         return uses[self._prefix() + escaped]
 
     def is_next(self, escaped: str) -> bool:
-        """Returns whether the caller can call a step without diverging: it is recorded, or the replay is over."""
+        """Returns whether a step with this name may come next: it is recorded, or the replay is over."""
         return not self.order().has_unreplayed_steps or self.is_recorded(escaped)
 
     def is_recorded(self, escaped: str) -> bool:
@@ -133,7 +133,7 @@ class Scopes:
         if order := self._replay_order():
             return order.has_unreplayed_steps
         prefix = self._prefix()
-        if not prefix:  # a graph continues at its checkpoint, and replays nothing
+        if not prefix:  # in a framework, but in none of its parts: a graph continues at its checkpoint, without replay
             return False
         by_name = self._unordered_scopes.get(prefix)
         return by_name.has_unreplayed_steps if by_name else bool(self._journal.records_by_scope.get(prefix))

@@ -63,6 +63,7 @@ async def respond(run: Run, request: ModelRequest, settings: Settings, send: Sen
 
 async def _reject_if_ended(execution: Execution) -> None:
     """Raises `run_ended` if the run has ended. The worker of a shared queue can outlive the run that started it."""
+    # `rejection` returns a RunlogError once the agent has returned. Its argument, the outer step, is left out here.
     reason_against_new_steps = execution.open_steps.rejection(None)
     if isinstance(reason_against_new_steps, RunlogError):
         await asyncio.sleep(_REJECTION_DELAY)
@@ -143,7 +144,7 @@ class _ModelCall:
             self._record_prompt(attempt)
         reply = await fetch_reply(self._execution, request, attempt, self._send, is_silent=self._is_silent)
         stored = reply | attempt.prompt_mark  # the fields that `_record_prompt` has set
-        is_published = "messageId" in stored
+        is_published = "messageId" in stored  # the reply is in the conversation
         if self._tool_results and is_published and calls_in(request, stored):
             # Store how far the conversation had advanced. A later host then knows that the tool results in this
             # request are older than the reply's tool calls, and so cannot belong to them.

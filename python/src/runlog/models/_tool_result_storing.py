@@ -39,6 +39,7 @@ async def store_result(execution: Execution, call: TrackedCall, sent: SentResult
     # The event is stored with a step record `{"shown": copy_key}`, from which later hosts fill `published_keys`. So
     # each host knows that the result came from a request, not from a step.
     copy_key = f"result {call.id}"
+    # A read-only run is a replay by `Client.check`, which writes nothing.
     if not execution.has_result_by_call_id.get(call.id) and not execution.held_run.is_read_only:
         execution.journal.published_keys.add(copy_key)
         await _append(execution, result_event(call.id, content, _metadata_for(call, sent)), copy_key)
@@ -47,7 +48,7 @@ async def store_result(execution: Execution, call: TrackedCall, sent: SentResult
 
 
 def _repeats_history(execution: Execution, call_ids: set[str], content: object) -> bool:
-    """Returns whether a result only repeats what `history_for` supplied: a placeholder or an old denial."""
+    """Returns whether a result only repeats a placeholder or an old denial, which the program has got from runlog."""
     messages = objects_in(execution.branch["messages"])
     earlier_results = [message.get("content") for message in messages if message.get("toolCallId") in call_ids]
     return _PLACEHOLDER_TEXT in str(content) or content in earlier_results

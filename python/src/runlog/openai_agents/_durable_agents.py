@@ -77,6 +77,7 @@ class DurableCopies:
         original = self._invocation.agent = original_of(current_agent(state))
         # The copy becomes the current agent, and the owner of the open approvals of the original.
         replace_current_agent(state, self.agent(original), lambda owner: original_of(owner) is original)
+        # The open calls get durable tools and handoffs. A handoff looks up the id of its call in `calls`.
         self._invocation.calls = replace_open_calls(state, self._tool, self._handoff)
 
     def _class_for(self, original: Agent[Any]) -> type[Agent[Any]]:
@@ -119,7 +120,7 @@ class DurableCopies:
     async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
         """Returns the tools of an agent, also those of MCP servers. The SDK calls this at the start of each turn."""
         original = self._invocation.agent = original_of(agent)
-        if id(original) not in self._agents:
+        if id(original) not in self._agents:  # a clone with changed fields, which `agent` has not checked
             check_agent(self._invocation, original)
         tools = await original.get_all_tools(context)
         durable = {id(tool): self._tool(tool) for tool in tools}
