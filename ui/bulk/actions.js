@@ -60,7 +60,8 @@ export const statusesOf = (action, query) =>
 
 /**
  * The end of one run must not start work in another. It could free a thread or a concurrency slot, or fail the call of
- * its caller. So runs that wait are cancelled first, and children after their callers.
+ * its caller. So the order is: runs in a thread's queue, other runs that wait, runs that work, and then the children of
+ * all these.
  * @param {ListedRun[]} runs
  */
 function cancelRounds(runs) {

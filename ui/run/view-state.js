@@ -54,7 +54,7 @@ export class RunView {
   outline;
   /** @type {LiveState | undefined} the present moment */
   live;
-  /** @type {number[] | undefined} the time of each event of an imported run */
+  /** @type {number[] | undefined} the real time of each event, if the run was imported into the log later */
   times;
   /** @type {WeakMap<Moment, Moment>} moments with those times */
   #recorded = new WeakMap();
@@ -106,8 +106,8 @@ export class RunView {
       frame.fail,
     );
     this.past.value = moment;
-    // The first moment can be shown at once. If it is the present one, it still grows, so it gets no key, under which
-    // it would be cached as a past moment.
+    // The first moment is loaded already. A past one gets its key, so that it is not loaded again. The present one gets
+    // no key, because it still grows.
     if (at !== null) this.past.key = `${moment.offset} ${this.#maxMessages}`;
     this.data = new OnDemandData(frame, run);
     this.events = new EventList(frame, this.id);
@@ -143,12 +143,12 @@ export class RunView {
 
   #drawn() {
     this.scroll.drawn();
+    // Both kinds of scrolling wait for `live`. Until then, the timeline and the notes between messages are missing, and
+    // they move the text when they appear.
     if (this.#scrollsToStep && this.live) {
       document.querySelector(".steps li:has(.details)")?.scrollIntoView({ block: "nearest" });
       this.#scrollsToStep = false;
     }
-    // The scrolling waits for `live`. Until then, the timeline and the notes between messages are missing, and they
-    // move the text when they appear.
     if (this.#linkedMessageId === null || !this.live) return;
     if (reveal(this.#linkedMessageId, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
     else this.frame.notice("This run no longer shows the message that the link names.");

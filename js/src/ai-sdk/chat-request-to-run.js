@@ -52,6 +52,7 @@ export async function send(log, request, thread) {
   // A request that ends with a reply brings approvals or tool outputs for that reply.
   if (last.role === "assistant") {
     const reply = await sendDecisions(log, request, thread ?? (await threadOf(log, request)));
+    // No run was created. That is an error, unless the calls were approved already, for example in another tab.
     if (!reply.runId) await checkAlreadyApproved(log, request.chatId, last);
     return reply;
   }

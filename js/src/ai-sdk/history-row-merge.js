@@ -8,7 +8,8 @@
 //   log       u1 a1       u3 a3
 //   result    u1 a1 u2 a2 u3 a3 u4
 //
-// A purged reply comes back as the app has saved it, so the model gets its redacted form.
+// Retention deletes ("purges") the oldest runs of a thread. Their replies then come from the table, as the app has
+// saved them. So if the app saves redacted replies, the model gets that form.
 import { inputLimit } from "../client/attachment-size-check.js";
 import { fromUIMessage } from "./from-ui-messages.js";
 import { replyIdOf } from "./reply-identity.js";
@@ -51,8 +52,8 @@ export async function withRows(rewrite, { kept, rows, missing, last, body, mayBr
   const beginsBranch = wantsBranch && bytesOf((await rewrite.to(withRowsFrom(firstFitting))).messages) <= room;
   const conversation = withRowsFrom(beginsBranch ? firstFitting : Math.max(firstFitting, endOfKept));
 
-  // Removing a logged message needs a new branch, too. That is cheap if one begins anyway, or if the log has nothing
-  // else.
+  // After a purge, the log can begin with the rest of a reply, which the rows now repeat. Removing that rest needs a
+  // new branch, too. That is cheap if one begins anyway, or if the log has nothing else.
   const mayRemoveFirst = mayBranch && (beginsBranch || kept.length === 1);
   return mayRemoveFirst ? withoutRestOfReply(conversation, kept, rows) : conversation;
 }

@@ -25,7 +25,7 @@ export const blockedMs = 60_000;
 /** Watches the responses that one client gets. Those of runlog show whether a proxy passes other requests on. */
 export class ProxyRejectionDetector {
   #hasReachedRunlog = false;
-  /** The time of the first success of the current series. A pause of half of `blockedMs` ends a series. */
+  /** The start of the current series of successful requests. A pause of half of `blockedMs` ends a series. */
   #firstSuccessAt = 0;
   #lastSuccessAt = -Infinity;
 
@@ -65,7 +65,7 @@ export class ProxyRejectionDetector {
    * @param {RunlogError} failure the last proxy response
    * @param {number} ms the time since the first one
    * @param {number} bytes of the request
-   * @param {boolean | undefined} polls
+   * @param {boolean | undefined} polls whether the request is a long poll
    */
   #classify(failure, ms, bytes, polls) {
     const { status = 0, problem, message } = failure;

@@ -25,11 +25,12 @@ export function matcherOf(calls, files) {
   for (const file of files.toReversed()) sentNames.set(file, named.has(file.name) ? file.name : namesWithoutFile.pop());
 
   return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) => {
-    // The record has no list of names. A failed call then counts for every file. A call with a reply counts only if no
-    // record names an attachment, as in earlier versions. Otherwise it was made before the first attachment arrived.
+    // The call's record has no list of names. A failed call then counts for every file. So does a call with a reply, if
+    // no record has names, as in earlier versions. If some have, this call came before the first attachment.
     if (!names) return !isAnswered || named.size === 0;
     const sentName = sentNames.get(file);
-    // No record names the file. But a list has only the last `maxNames` attachments, so a full one may lack it.
+    // A file without a name is in no list. But a list has only the last `maxNames` attachments. So if this one is full,
+    // the call can have sent the file.
     return sentName ? names.includes(sentName) : names.length >= maxNames;
   };
 }

@@ -9,7 +9,8 @@
  *   none
  * @property {string[]} models the models for which the outcome counts, first the called one. Empty means all models
  * @property {number} status of its error, if that has one
- * @property {string} blames what its error blames: a name from `blamePatterns`, or "" if no attachment can be the cause
+ * @property {string} blames what its error points to: "attachment", "size" (the prompt is too large), "setting"
+ *   (another part of the request) or "unknown". It is "" if no attachment can be the cause
  * @property {string} text of its error
  * @property {string} reason that text without numbers and ids, so that two errors can be compared
  * @property {boolean} isAnswered whether the model has replied
@@ -26,7 +27,7 @@ export const rejectionStatuses = [400, 413, 415, 422];
 const blamePatterns = [
   // A bad key, no credit, an invalid tool definition or tool result, or a wrong token limit.
   { blames: "", words: /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i },
-  // OpenAI and Gemini respond with 400 if a good link is slow.
+  // OpenAI and Gemini respond with 400 if a good link is slow. So a timeout must not match the words for a file below.
   { blames: "unknown", words: /timeout while|timed out/i },
   // A whole word for a file, such as "image", "invalid_image_url" or "files", but not within a path or a longer name.
   {

@@ -38,6 +38,7 @@ export function leaveRun(nodes, heldRun, error, codeEnded) {
  * @returns {Promise<Outcome>}
  */
 async function leaveCancelledRun(nodes, heldRun, codeEnded) {
+  // If the run's end would let other work begin, first wait for the functions of its steps.
   await heldRun.awaitFunctions?.(codeEnded);
   await heldRun.release(0).catch(() => {}); // with 0 ms for a takeover, the cluster ends the run at once
   const run = await waitForEnd(nodes, heldRun);
@@ -63,8 +64,8 @@ async function leaveEndedRun(nodes, heldRun, error) {
  * Leaves a run to the next host.
  *
  * The exception is a `CallInDoubt`: a request of `run.call` was rejected, but an earlier attempt of it can still create
- * the child. Only the end of the run prevents that, so this tries to fail the run. After a release, another host would
- * also repeat the steps that are in progress.
+ * the child. Only the end of the run prevents that, so this tries to fail the run. That also keeps another host from
+ * repeating the steps that are in progress.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {unknown} error

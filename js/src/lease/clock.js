@@ -118,9 +118,10 @@ export class Clock {
   /**
    * Converts the `until` that any host has stored to this clock.
    *
-   * For example, this clock is 3 s behind that of the host that has stored it. `shift` is then -3 s, and is added to
-   * `until`. But `shift` is also -3 s if both clocks agree, and the time of the log has leaped 3 s since. Adding it
-   * would then end the wait too early. So a negative `shift` counts only as far as leaps do not explain it.
+   * `shift` is the difference between this clock and that of the host that has stored the record. If this clock is 3 s
+   * behind, `shift` is -3 s, and is added to `until`. But `shift` is also -3 s if both clocks agree, and the time of
+   * the log has leaped 3 s since. Adding it would then end the wait too early. So a negative `shift` counts only as far
+   * as leaps do not explain it.
    * @param {number} until
    * @param {Stamp | undefined} stamp
    */
@@ -143,7 +144,8 @@ export class Clock {
    */
   expiry(expiresAt) {
     // How far the nodes are ahead of the wall clock. If a node has not said so, only the test clock counts. `fromWall`
-    // adds what has happened since the reading: the skips of tests, and changes of the wall clock.
+    // only adds an amount, so it also works on a difference: it adds the skips of tests, and the changes of the wall
+    // clock since the reading.
     const shiftMs = this.#nodesAheadMs === undefined ? this.#skipped : this.fromWall(this.#nodesAheadMs);
     const converted = new Date(Date.parse(expiresAt ?? "") + shiftMs);
     // A small shift may only be latency. A missing or invalid `expiresAt` is returned as it is.

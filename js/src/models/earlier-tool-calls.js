@@ -71,8 +71,8 @@ async function readCalls(steps) {
     .filter(({ role }) => role === "assistant")
     .reverse()
     .map(({ toolCalls }) => objectsIn(toolCalls));
-  // A call is open if its tool has begun, if it has no result, or if its result is a denial. That denial can be from an
-  // earlier host of this run, whose step `storeDenials` must replay.
+  // A call is open if its tool has begun, if it has no result, or if its result is a denial. An earlier host of this
+  // run can have stored that denial in a step. `storeDenials` must replay that step, and so needs the call.
   const open = callsByReply.flat().filter(({ id }) => begun.has(id) || (resultIsDenial.get(id) ?? true));
   if (open.length === 0) return [];
 
@@ -81,7 +81,7 @@ async function readCalls(steps) {
   const decisions = objectsIn(resume);
   const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
   restoreToolScopes(steps, open);
-  // Keep the decision of an earlier host that has misread a denial. See `wasMisread`.
+  // If an earlier host has misread a denial and begun the tool, the call stays approved. See `wasMisread`.
   for (const entry of interruptStates) {
     if (entry.call && entry.state === "denied" && wasMisread(steps, entry.call.id, entry.payload))
       entry.state = "approved";
@@ -197,13 +197,13 @@ export async function storeDenials(steps, scope) {
   // Reports whether an earlier host of this run has begun the step with this name.
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
   for (const call of calls.filter((open) => isDeniedOrCancelled(open) && !open.hasBegun)) {
-    // `history:results` is the step below, which stores the position. If it is stored and this denial is not, an older
-    // version has passed this point without storing the denial. The replay must do the same.
+    // The step `history:results`, at the end of this function, follows all denials. If it is stored and this denial is
+    // not, an older version has left the denial out. The replay must do the same.
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
     const events = denialEventsOf(steps, call);
     await scope
       .step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
-      // The log refuses it only if the call has a result.
+      // The step fails only if the call has a result already. That failure is ignored.
       .catch((error) => error instanceof StepFailed || Promise.reject(error));
     call.hasDenial = true;
   }

@@ -24,7 +24,8 @@ const placeholderResultText = "It may have taken effect all the same: check befo
  */
 export async function storeResult(steps, call, { id: sentId, result }) {
   const content = contentOf(result);
-  // The call stays unpaired, so that a later request can still bring its real result.
+  // A history can have an old denial or a placeholder for an earlier run's call. The call then stays unpaired, so that
+  // a later request can still bring its real result.
   if (call.earlier && (await isFromHistory(steps, [call.id, sentId], content))) return false;
   call.isPaired = true;
   if (isSilentCall(call) || hasUndecidedInterrupt(steps, call) || hasToolStep(steps, call)) return false;

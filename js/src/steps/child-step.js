@@ -33,13 +33,14 @@ export class ChildStep {
   async perform(task, options, idempotencyKey, startRecordStored) {
     const { heldRun, tenant, waits } = this.#parts;
     const creation = this.#create(task, options, idempotencyKey, startRecordStored);
-    // After a takeover, the response may say that the child has ended long ago. It must then win a race, as in
+    // After a takeover, the response may say that the child has ended long ago. The call must then win a race such as
     // `Promise.race([call, sleep])`. So `look` keeps all other waits from ending until the response has come.
     const [created] = await waits.look(Promise.all([creation, startRecordStored]));
     if (options.defer) return this.#store(task, outcomeOfDefer(created));
 
     const knownEnd = created.ended ? endOf(created, heldRun.clock) : undefined;
-    // A known end only waits for its turn among other waits. An end that comes later brings the child's new state.
+    // If the child has ended already, `wait` only orders that end among the ends of other waits, and `created` has the
+    // outcome. Otherwise `wait` resolves when the child ends, with its final state as `child`.
     const { child = created } = await waits.wait(task, { call: created.key }, knownEnd);
     return this.#store(task, outcomeOfCall(child, tenant));
   }
@@ -60,7 +61,7 @@ export class ChildStep {
 
   /**
    * Reports whether the step's start record must be stored before the child is created. For `call`, it always must. A
-   * deferred child does nothing yet, and a new host computes the same idempotency key. So it waits only in two cases:
+   * deferred child does nothing yet, and a new host computes the same idempotency key. So `defer` waits in two cases:
    *
    *   - This run may be resuming an interrupt. If it fails, another run can resume the same interrupt. That run needs
    *     the record to find the key, or it would create a second child.

@@ -139,7 +139,10 @@ export class InvokeState {
     this.model.record(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
   }
 
-  /** Whether the loop repeats what an earlier host has done. The log has the events of this part. */
+  /**
+   * Whether the loop repeats what an earlier host has done. The log has the events of this part. It ends when this host
+   * really calls the model or runs a tool: `ModelCalls` or `ToolCalls` then sets its `hasRun`.
+   */
   get #isReplaying() {
     return this.#hasEarlierWork && !this.model.hasRun && !this.tools.hasRun;
   }

@@ -30,8 +30,9 @@ ALL_SET_WARNING = "all fields of the input of %s arrive as set, because %s"
 class TypedAgent(Generic[Input, Result]):
     """The name of an agent with the types of its input and its result. Pass it as `agent`, instead of the name.
 
-    The input is a dataclass, a pydantic model, a TypedDict or a dict. Both travel as plain JSON, so the other side can
-    use another language. JSON that does not fit raises TypeError. A host stores the result without `result=True`.
+    The input is a dataclass, a pydantic model, a TypedDict or a dict. Input and result travel as plain JSON, so the
+    other side can use another language. JSON that does not fit raises TypeError. A host stores the result of a
+    TypedAgent even without its option `result=True`.
 
     A value that would not arrive equal, such as a SecretStr, raises TypeError as an input. As a result, it fails
     the run.

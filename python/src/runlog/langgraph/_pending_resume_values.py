@@ -16,8 +16,8 @@ async def unused_decisions(graph: Graph, store: StateStore) -> Decisions:
     """Returns the resume values that the graph still needs, by the ids of their interrupts."""
     decisions: Decisions = {}
     for id, decision in store.resume_values().items():
-        # The graph node has used this decision, and has raised another interrupt. LangGraph would apply the decision
-        # to that interrupt, which no person has seen yet.
+        # An interrupt is superseded if its graph node has used the decision, and has then raised another interrupt.
+        # LangGraph would apply the decision to that new interrupt, which no person has seen yet.
         if id in store.state.superseded_interrupts:
             continue
         # `raised_in` has the last run that has raised the interrupt. Only a run that has ended as `waiting` has shown

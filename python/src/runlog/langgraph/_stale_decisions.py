@@ -19,7 +19,8 @@ async def check_decisions(
 ) -> bool:
     """Checks the decisions of this run, and returns whether the graph must run.
 
-    It raises if the graph would ignore an approval, or an unclear decision that is all the run brings.
+    It raises if the graph would ignore an approval. It also raises for a stale unclear decision, unless the run has
+    messages or a decision that is not stale.
 
     `store` has the graph's stored state and this run's decisions. `reopened` knows what has happened since the
     interrupts that this run resumes. `has_messages` says whether the run's input has messages.
@@ -35,7 +36,8 @@ async def check_decisions(
     _check_stale(store, stale, brings_more=brings_more)
     store.resume_values()  # only a check: it fails the run if HumanInTheLoopMiddleware cannot take an approval
     await _check_approved_calls(graph, store, reopened, current)
-    # A run that only closes stale interrupts must not run a paused graph, which would raise its open interrupts again.
+    # The graph runs, unless it is paused and this run only closes stale interrupts. It would then raise its open
+    # interrupts again.
     return brings_more or not open_ids
 
 

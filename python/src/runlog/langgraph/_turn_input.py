@@ -50,8 +50,8 @@ class TurnInput:
         new_messages = self.new_messages()
         if input is None or has_messages(input):
             input = await self._chat_input(input, new_messages)
-        # After a changed decision, the graph is rolled back, and `effects` keeps the tool calls that had begun before
-        # that. They no longer matter in a new turn, so empty that list.
+        # If a person changes a decision, the graph is rolled back to its interrupt. `effects` has the tool calls that
+        # had begun before such a rollback. A new turn does not need them, so the next commit empties it.
         if self._store.state.effects:
             self._store.deferred_operations.append(["effects", {}])
         return Turn(input, [message["id"] for message in new_messages])
@@ -65,15 +65,15 @@ class TurnInput:
         conversation = self._run.messages
         checkpoint_id = self._store.state.newest_checkpoint(self._held_run.thread_id)
         in_state = await self._messages_at(checkpoint_id)
-        # If no `invoke` has run in this thread, but the graph has a checkpoint, that is a copy: `from_checkpointer` has
-        # imported it from the app's old checkpointer.
+        # A checkpoint in a thread without an `invoke` is a copy: `from_checkpointer` has imported it from the app's old
+        # checkpointer. Readers may not have the tool calls of such a chat, so no results are published for them.
         was_invoked = any(self._store.state.invocations.values())
 
         # A run has stopped either during tool calls, or during a reply.
         results = missing_results(in_state, whole_conversation(self._store.execution))
         partial_replies = [] if results else await stopped_replies(self._store, conversation, in_state)
         lacking_ids = {message["id"] for message in (*new_messages, *partial_replies)}
-        if was_invoked:  # readers may not have the calls of a copied chat, so they get no results for those
+        if was_invoked:
             await self._complete_calls(results)
         elif checkpoint_id:
             lacking_ids -= await covered_by_copy(self._saver)  # the copy has these messages already

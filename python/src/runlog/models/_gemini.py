@@ -88,7 +88,7 @@ class GeminiFormat(ApiFormat):
         usage = {
             "model": self._top_level_fields.get("modelVersion"),
             "inputTokens": input,
-            # The output includes the thinking. So it is all that is not input, or else the sum of the two counts.
+            # The output includes the thinking, so it is all that is not input. Without a total, add the two counts.
             "outputTokens": total - (input or 0) if total else output,
             "totalTokens": total,
             "reasoningTokens": counts.get("thoughtsTokenCount"),
