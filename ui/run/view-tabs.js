@@ -17,7 +17,7 @@ import { jsonPanel, toolsPanel } from "./tab-panels.js";
  */
 export function chooseTab(view, isSilentJob) {
   const keys = visibleTabs(view).map(([key]) => key);
-  const [, firstPanel] = keys;
+  const [, firstPanel] = keys; // the first tab is always the transcript
   const defaultTab = view.narrow && !isSilentJob ? "transcript" : firstPanel;
   const tab = keys.includes(view.tab) ? view.tab : defaultTab;
   return { tab, panelTab: tab === "transcript" ? firstPanel : tab };

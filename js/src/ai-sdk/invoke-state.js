@@ -78,11 +78,12 @@ export class AgentLoop {
   context = new ChangeTracker();
   /**
    * Whether the SDK has a timeout for single tools. If so, the abort of a tool's signal must not end the whole loop.
+   * invoke.js and durable-options.js set it from the SDK's option `timeout`.
    */
   limitsTools = false;
   /**
    * Whether the model must not be called. That is so if this run only closes older interrupts, while the newest tool
-   * call still waits for its approval. A reply of the model would close that call.
+   * call still waits for its approval. A reply of the model would close that call. invoke.js sets it.
    */
   isIdle = false;
 

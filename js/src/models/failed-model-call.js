@@ -27,7 +27,8 @@ const abortGraceMs = 1000;
 export async function deliverFailure(context, step, error) {
   const { scope, request, library } = context;
   if (!(error instanceof StepFailed)) {
-    // The queue must go on to its next job. A response ends this job, while an exception would make the library retry.
+    // A queue of requests, such as a rate limiter, can still wait for this request, and so block other runs. A response
+    // lets the queue go on, while an exception would make the library retry.
     if (blocksQueueAfterEnd(context)) return library.respond(await runEndedResponse(scope));
     throw error;
   }

@@ -3,8 +3,8 @@
 //
 //   - A new request, or one that equals a recorded call, gets its own name.
 //   - A request that has changed, for example by a deploy, gets the name of the recorded call that it fits best.
-//   - If that is ambiguous, the request is sent anew if nothing has used the recorded reply. Otherwise the run fails
-//     with `steps_diverged`, so that no call gets a wrong reply.
+//   - An ambiguous request is sent anew if nothing has used the recorded reply. If something has, the run fails with
+//     `steps_diverged`, so that no call gets a wrong reply.
 //
 // Each scope (the agent, or the function of one step) matches its own calls. Here a request is given by its digests:
 // four hashes, from coarse to exact. The *fit* of two requests says what they have in common. From worst to best:
@@ -72,7 +72,7 @@ class ModelCallMatcher {
       this.#waitingRequests.add(request);
       await this.#waitForParallelRequests();
       // The worse a request fits, the longer it waits, so that better fitting requests choose first.
-      for (let turn = fits.allButTimes; turn > this.#bestCalls(request).fit; turn--) await pause(laterWaitMs);
+      for (let rank = fits.allButTimes; rank > this.#bestCalls(request).fit; rank--) await pause(laterWaitMs);
       this.#waitingRequests.delete(request);
     }
     return beginStep(this.#chooseName(request));
@@ -111,7 +111,8 @@ class ModelCallMatcher {
   }
 
   /**
-   * Reports whether a waiting request resembles this one as much as its recorded call does, but is not equal.
+   * Reports whether another waiting request competes for this request's recorded call. It does if it is not equal to
+   * this request, but resembles it at least as much as the recorded call does.
    * @param {Digests} request
    * @param {number} fit of the request to its recorded call
    */
@@ -123,9 +124,11 @@ class ModelCallMatcher {
   }
 
   /**
-   * Throws if a changed request has got a stored reply, and this request fits that reply as well or better. Only their
-   * order could tell the two apart, and timers can reverse that. The requests of a loop differ only in their times, so
-   * for these it only warns.
+   * Checks whether this request shows that a stored reply may have gone to the wrong changed request. It throws if:
+   *   - this request fits the reply's original request better than the changed request did, or
+   *   - it resembles the changed request as much as the original does, and has no better recorded call left. Only their
+   *     order could tell the two apart, and timers can reverse that.
+   * In the second case, requests that differ only in their times, as in a loop, get a warning. Equal requests pass.
    * @param {Digests} request
    * @param {number} remainingFit how well it fits the best call that is left
    */

@@ -16,7 +16,7 @@ import { escaped } from "./step-names.js";
  */
 const stepNamesOf = (id) => [`tool:${id}`, `execute:${id}`];
 
-/** The outcomes of the tool calls that an earlier run has made, and this run has executed. */
+/** The outcomes of the tool calls that a model has requested in an earlier run, and that this run has executed. */
 export class ApprovedCallLock {
   #steps;
   /**
@@ -81,8 +81,8 @@ export class ApprovedCallLock {
     for (const { step: name = "" } of past.records) {
       const prefix = name.slice(0, name.lastIndexOf("/") + 1);
       const record = past.recordOf(name);
-      // After a model call in the same scope, the id can belong to a new call of this run.
-      // `hasCall` says that this run has itself made a tool call with this id.
+      // A model can reuse the id for a new call, whose record is not the approved call's. Skip a record if this run has
+      // itself made a call with this id (`hasCall`), and a model call comes before the record in the same scope.
       const isNewCall = this.#steps.hasCall(id) && endedSteps.has(`${prefix}model#1`);
       endedSteps.add(name);
       if (!record || isNewCall) continue;

@@ -24,8 +24,9 @@ import { delayOf, triesAgain } from "./retry.js";
 export async function endFailedAttempt(parts, state, error) {
   const { task, attempt, inner, timeout } = state;
   const { outbox } = parts;
-  // The error is no failure of the step, and is not stored, in two cases. The scope around the step was aborted. Or all
-  // steps of the run are halted, and the function has called inner steps, which may have been rejected for that reason.
+  // In two cases, the error is no failure of the step, and is not stored:
+  // - The scope around the step was aborted.
+  // - All steps of the run are halted, and the function has called inner steps. The error may be their rejection.
   if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return cutOff(parts, state);
   // The timeout has also aborted the inner steps. Let them end before this step's record is stored.
   if (timeout?.failure) await inner.stepsEnded();
@@ -96,9 +97,10 @@ export const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes 
 });
 
 /**
- * Reports whether a failed attempt gets another one. A function that has returned gets none, because it has had its
- * effect even if its value cannot be stored. The step around it gets none either: it would only get the same failure
- * again. Nor does an attempt that has raised an interrupt.
+ * Reports whether a failed attempt gets another one. It gets none in these cases, whatever the option `retry` says:
+ * - The function has returned, but its value cannot be stored. It has had its effect already.
+ * - That has happened to an inner step (`unstoredCode`). A retry would only get the same failure again.
+ * - The attempt has raised an interrupt.
  * @param {AttemptState} state
  * @param {unknown} error
  */

@@ -1,7 +1,7 @@
 // When the agent calls a step, this file decides what happens:
 // - If this run has an outcome for the step, that outcome is replayed.
-// - If the step is a tool or has `repeat: false`, and an *earlier run* has its outcome, that is copied. An earlier run
-//   has resumed the same interrupt, and did not finish.
+// - If the step is a tool or has `repeat: false`, and an *earlier run* has its outcome, that is copied. Here, an
+//   earlier run is one that resumed the same interrupt as this run, and did not finish.
 // - If a step with `repeat: false` was cut off by a crash, it ends as interrupted.
 // - Otherwise step-runner.js runs its function, or wait-steps.js performs its wait.
 //
@@ -93,7 +93,7 @@ export class StepPerformer {
         }
         settle(false, value);
       },
-      record.turn, // only an optional result of a retried run has it: its position among those results
+      record.turn, // only on some results of a failed run that this one retries: their original order
     );
   }
 
@@ -125,7 +125,7 @@ export class StepPerformer {
     // Only tools and steps with `repeat: false` continue an earlier step. Other steps run again, but keep its key.
     const continued = callId !== undefined || !repeat ? earlier : undefined;
     const origin = originInOuterStep(scope, name) ?? continued;
-    // The idempotency key comes from the run and the name under which the step firstStart began, so it stays the same.
+    // The idempotency key comes from the run and the name under which the step first began, so it stays the same.
     const firstStart = origin ?? earlier ?? { runId: firstRunOf(this.#parts.heldRun), name };
     return {
       past: continued ? scope.past.continuing(name, continued) : scope.past,
@@ -177,6 +177,7 @@ export class StepPerformer {
     this.#restoreContextChanges(task, record);
     scope.throwIfStopped();
     const value = outcomeOf(record, task);
+    // The record of an older version has no token usage of its own, so take the usage from the result.
     if (isOfOlderVersion(record)) {
       for (const usage of task.usageOf?.(value) ?? []) scope.note({ usage });
     }

@@ -70,7 +70,8 @@ export class RunningFunctions {
   #endAttempt({ task, attempt }) {
     const { heldRun, journal } = this.#parts;
     this.attemptsInProgress--;
-    // A host that has stopped stores no record of the attempt. It needs both entries for its last append.
+    // Remove the attempt from both sets, unless the host has stopped. A stopped host stores no record of the attempt,
+    // so release-events.js reads the sets for the host's last append.
     if (!heldRun.signal.aborted) {
       if (task.call) this.toolCallIds.delete(task.call.id);
       this.unrecordedAttempts.delete(attempt);

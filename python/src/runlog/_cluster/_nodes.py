@@ -41,7 +41,7 @@ logger = logging.getLogger("runlog")
 POLL_TIME = 5.0
 """How long a long poll waits at a node. It is short, so that a client soon leaves a node that hangs."""
 _EVENTS_READ_TIMEOUT = 20.0  # in a stream of events, a node sends something every 15 s
-_PROBES_OF_ONE_ADDRESS = 3  # so that a proxy gives one to each node
+_PROBES_OF_ONE_ADDRESS = 3  # a single address can be a proxy, which spreads the probes over three nodes
 
 
 class Nodes:

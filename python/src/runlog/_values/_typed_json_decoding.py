@@ -3,8 +3,9 @@
 For example, `[1, "2030-01-02"]` with the shape `{"parts": {"1": {"scalar": "date"}}, "built_in": "tuple"}` becomes
 `(1, date(2030, 1, 2))`.
 
-The data comes from the log. So joining imports nothing, and runs no constructor of a user's class. The exception is a
-pydantic model that has written its own JSON, and is read with its validation.
+That module *splits* a value into its JSON and its shape, and this one *joins* the two. The data comes from the log. So
+joining imports nothing, and runs no constructor of a user's class. The exception is a pydantic model that has written
+its own JSON, and is read with its validation.
 """
 
 import dataclasses

@@ -79,7 +79,7 @@ def _cuts_after_matches(old: OldTurns, end: int, logged: list[ChatMessage]) -> _
     stored = old.messages[:end]
     cuts = {_next_user_input(stored, match.stored): match.logged for match in _matches(stored, logged, old.is_complete)}
     replaces_old_message = end < len(old.messages)
-    # If the new message has the id of an old one, the cut is there, unless the matches point only to other positions.
+    # The new message has the id of the old one at `end`. Cut there if a match agrees, or if nothing matches.
     if replaces_old_message and (end in cuts or not cuts):
         return {end: cuts.get(end, 0)}
     return cuts
@@ -101,7 +101,8 @@ def _cuts_without_match(old: OldTurns, end: int, logged: list[ChatMessage], firs
 def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
     """Returns the overlap before the turn of the message at `cut`.
 
-    The graph gets the other user messages of that turn again.
+    A turn can begin with several user messages. Those before the cut are left out of `covered`, so that the graph gets
+    them again.
     """
     # `old.ends` has one checkpoint for each turn, so a cut at the end keeps all turns.
     turns = old.messages[cut].turn if cut < len(old.messages) else len(old.ends)
@@ -114,7 +115,7 @@ def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Over
 
 
 def _ids_without_end(messages: list[ChatMessage], end: list[ChatMessage]) -> list[str]:
-    """Returns the ids of some messages, without the last ones if `end` has them."""
+    """Returns the ids of `messages`. It first drops their last ones if those equal messages in the list `end`."""
     for message in reversed(end):
         if messages and (message.id == messages[-1].id or message.reads_like(messages[-1])):
             messages = messages[:-1]

@@ -126,7 +126,7 @@ class ReopenedInterrupts:
     async def _continue_or_take_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
         """Takes the state back to the interrupt if the decisions have changed. Otherwise the graph continues."""
         store = self._store
-        # Only the first host that invokes the graph adds the effects that the state lacks.
+        # Collect the effects of runs that are not part of the state, but only before this run has invoked the graph.
         is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
         unrecorded = dict(self._effects_outside_state()) if is_first_invocation else {}
         if self._decisions_differ():
@@ -153,9 +153,10 @@ class ReopenedInterrupts:
         await self._store.commit(operations)
 
     def _values_at_interrupt(self) -> Iterator[Any]:
-        """Yields values with all messages from before the interrupt.
+        """Yields the channel values of each paused graph, which have the messages from before the interrupt.
 
-        A checkpoint lacks them if an older package has stored a DeltaChannel, or if a channel has a format of its own.
+        A checkpoint lacks the list `messages` if an older package has stored a DeltaChannel, or if the channel has a
+        format of its own. Then this also yields each write to that channel.
         """
         load, thread = self._saver.load, self._execution.held_run.thread_id
         for namespace, stored in self._state_at_interrupt.paused_values(thread):

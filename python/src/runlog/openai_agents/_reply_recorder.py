@@ -46,8 +46,8 @@ class ReplyRecorder:
     def finish(self, value: JsonObject) -> None:
         """Adds the events of the complete reply to the step."""
         items = value["output"]
-        # With its metadata, code that ignores the layout sends a reasoning item to the provider again. But the
-        # provider rejects it without the item that followed it. So omit the metadata if the transcript lacks any item.
+        # Code that ignores the layout sends a reasoning item to the provider again if its message has metadata. The
+        # provider rejects it without the item that followed it. So keep metadata only if the transcript has all items.
         keeps_metadata = all(item["type"] in IN_TRANSCRIPT for item in items)
         for index, item in enumerate(_of_type("reasoning", items)):
             self._finish_reasoning(self._attempt.reasoning(index), item, keeps_metadata)
