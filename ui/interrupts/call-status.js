@@ -34,8 +34,10 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
     const approval = approvals.get(id);
     const result = results.get(id);
     if (result) return statusWithResult(result, approval, working);
-    // A call without a result runs if a host works on the run that made it, or on a run that has resumed its interrupt.
+    // A call without a result runs if a host works on the run that made it, or has resumed an interrupt. That can be
+    // any interrupt of the run that asked about this call or, if none asked, of the run that made the call.
     const isRunning = working.has(runId) || resumed.some((entry) => entry.runId === (approval?.runId ?? runId));
+    // A call never counts as running if its interrupt is pending, was denied, or has expired without a decision.
     return statusIfNotApproved(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
   }
   return new Map(calls.map((call) => [call.id, statusOf(call)]));

@@ -19,9 +19,12 @@ import { chosenReplyIds } from "./reply-identity.js";
 /**
  * Plans how the request changes the thread. The plan compares the frontend's `messages` with the newest branch.
  *
- * Of the request's other fields, `shown` has all messages of the frontend if it has posted only the last one, and
- * `loaded` is the part of the thread that it has. `edit` applies its edits to the logged messages, and `endIn` finds
- * its last message among them. `oldChat` returns the messages that an empty thread imports.
+ * The request's other fields:
+ * - `shown`: all messages of the frontend, even if it has posted only the last one.
+ * - `loaded`: the part of the thread that the frontend has loaded.
+ * - `edit(logged)`: returns the logged messages with the frontend's edits.
+ * - `endIn(logged)`: returns the index in `logged` after the frontend's last message. It is optional.
+ * - `oldChat()`: returns the messages of an existing chat, which an empty thread imports.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread

@@ -43,7 +43,7 @@ export class Journal {
   #complete = false;
   /** Whether this host has seen the run's input, so that `resumes` is reliable. */
   #knowsInput;
-  /** How often a serverless invocation has cut the run off and released it, since its last finished step. */
+  /** How often the run was released because a serverless invocation ran out of time, since its last finished step. */
   cutOffs = 0;
   /** Whether the cluster has step records. */
   clusterHasRecords = false;
@@ -126,10 +126,10 @@ export class Journal {
   async read() {
     for (let tries = 1; !this.#complete; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
-      // If the node has not listed the earlier runs, it is enough to know that there are none.
+      // The list of the earlier runs can be missing. It is not needed if no run has resumed these interrupts before.
       this.#complete ||= await isFirstResume(this.#nodes, this.#heldRun);
       if (this.#complete) break;
-      // This node has an older version, and does not know the steps of earlier runs. Try another node.
+      // The list is needed, but a node with an older version does not send it. Try another node.
       this.#nodes.next();
       await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
     }
@@ -172,8 +172,8 @@ export class Journal {
     if (!this.clusterHasRecords) this.#addPages(pages);
     this.earlier = new EarlierRunSteps(earlier ?? []);
     this.clusterHasRecords = true;
-    // The node finds the earlier runs by the decisions in RUN_STARTED. So the list counts only if the log had that
-    // event.
+    // The node finds the earlier runs by the decisions in RUN_STARTED, so its list counts only if the log is not empty.
+    // An older node sends no list. That matters only for a run that resumes an interrupt.
     this.#complete = tail > 0 && (earlier !== undefined || !this.resumes);
   }
 

@@ -11,7 +11,7 @@ export class RecordedToolCalls {
    */
   ids = new Set();
   /**
-   * The durable fetch and its tools keep this set current.
+   * Those of `ids` that have no stored result. The durable fetch and its tools also update this set.
    * @type {Set<string>}
    */
   idsWithoutResult = new Set();

@@ -35,7 +35,8 @@ export class OpenSteps {
   #isBlockedByDrain = false;
   /** The number of running agent loops of frameworks. They work between their steps, so they keep the run here. */
   #loops = 0;
-  // After a result, the agent may be in code outside steps. So a release keeps a distance from the next two times.
+  // After a result, the agent may be working outside steps. So the host keeps the run for a while after each of these
+  // two moments.
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
   /** When the agent last got a result, or began to wait for an inbox with an AbortSignal. */
@@ -119,6 +120,7 @@ export class OpenSteps {
   beginWait(task, wait) {
     this.#busy.delete(task);
     this.#waits.set(task, wait);
+    // `awaited.signal` is the AbortSignal of an inbox.
     if (task.awaited?.signal) this.#progressAt = performance.now();
     this.review();
   }

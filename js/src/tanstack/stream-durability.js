@@ -22,7 +22,7 @@ const beginsWithinMs = 5000;
 export function streamDurability(log, run, { attach = false, offset }) {
   const { runId, from } = typeof run === "string" ? { runId: run, from: offset ?? null } : positionOf(run, offset);
   /**
-   * Notices are CUSTOM and RAW chunks. These have come before the run can be opened, and are written after RUN_STARTED.
+   * The notices (CUSTOM and RAW chunks) that came before the run could be opened. They are written after RUN_STARTED.
    * @type {any[]}
    */
   let notices = [];

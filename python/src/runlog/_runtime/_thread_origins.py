@@ -64,6 +64,7 @@ def watch_threads() -> None:
             return submit(pool, fn, *arguments, **options)
         work = functools.partial(fn, *arguments, **options)
         is_default_executor = pool._thread_name_prefix == "asyncio"
+        # `dropped` is set once this process is done with the run.
         if is_default_executor and not held_run.dropped.is_set():
             job = _submit_to_own_pool(held_run, context, work, pool._max_workers)
         else:  # the program's pool may start a thread now, which must not belong to this run for ever

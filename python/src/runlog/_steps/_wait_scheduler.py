@@ -31,7 +31,7 @@ _TEST_REACTION_TIME = 0.05  # the seconds that an agent gets to react to a resul
 # The longest pauses between two checks, in seconds. Each bounds the delay for a change that sends no notification.
 _LONGEST_PAUSE = 10.0  # always: the clock can jump, and a timeout of the agent can end without any step
 _POLLING_PAUSE = 1.0  # during a long poll: the client can switch to another node
-_UNAWAITED_PAUSE = 0.1  # while nobody awaits an inbox: the agent can await it again
+_UNAWAITED_PAUSE = 0.1  # after an inbox has lost a race: the agent can await that inbox again
 
 
 class Waits:
@@ -59,6 +59,7 @@ class Waits:
             self._task = asyncio.create_task(self._check_until_stop())
             self._held_run.drain_began.add_done_callback(lambda _: self._changed.set())
         try:
+            # The result is True if the wait is over, and False if it is abandoned.
             if not await wait.ended:
                 raise Abandoned
         finally:
@@ -139,7 +140,8 @@ class Waits:
             self._held_run.probe.reach("waits", wait.name)  # a crash point for tests
 
     def _end_abandoned_waits(self) -> None:
-        # `_waits` omits most children outside steps, which are abandoned only when the agent ends.
+        # `_waits` lists only one of the running children that the agent has called outside steps. All of them are
+        # abandoned when the agent ends, so the full list is needed then.
         candidates = self._open.all() if self._agent_ended else self._waits()
         for wait in candidates:
             if wait.is_checked and self._is_abandoned(wait):
@@ -149,7 +151,8 @@ class Waits:
         """Ends the waits that are over. The agent then continues, so the run first needs its slots again."""
         await self.slots.take()
         moment = self._held_run.clock.now()
-        # A message or a child that came before an expired timer must end its wait first.
+        # Before a wait ends at its `until`, ask the cluster for messages and ended children up to that time. They
+        # have come earlier, so their waits must end first.
         expired_timers = [
             wait.end_time for wait in self._waits() if wait.end_time == wait.until and wait.end_time <= moment
         ]
@@ -195,7 +198,7 @@ class Waits:
         return _POLLING_PAUSE if is_polling else _LONGEST_PAUSE
 
     def _waits(self) -> list[Wait]:
-        """Returns the open waits, but at most one of those for running children outside steps and frameworks.
+        """Returns the open waits. Of those for running children outside steps and frameworks, it returns only one.
 
         An agent can have thousands of these, and they are all alike for the decision to release the run.
         """

@@ -4,7 +4,8 @@ An operation is a list of a name and arguments. `GraphState.apply` lists them al
 
 - A *namespace* names a graph or a node. It is empty for the outermost graph, and `|` separates nested levels.
 - A *task* is one execution of a node.
-- A *call key* identifies a tool call across runs: `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`.
+- A *call key* identifies a tool call across runs: `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`. The checksum covers the
+  tool's name and arguments, and the count tells equal calls of one node apart.
 - A *rollback* returns the state to an interrupt, because a person has changed the decision after a failed run. An
   *effect* is a tool call that had begun before the rollback, and that the graph must still learn of.
 """
@@ -40,7 +41,7 @@ class GraphState:
 
     A tool call passes through these fields as follows:
 
-    1. `tool_begin` adds it to `tools_in_progress`. Only a `no_repeat` tool stores this operation.
+    1. `tool_begin` adds it to `tools_in_progress`, but only if the user has listed the tool in `no_repeat`.
     2. If the tool raises an interrupt, `tool_pause` moves it to `tool_resume_values`, and the `ask` after that adds it
        to `tool_interrupts`. The tool begins again after the decision.
     3. `tool_result` moves it from `tools_in_progress` to `tool_results`. The entries of step 2 stay.
@@ -80,7 +81,8 @@ class GraphState:
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
         """By the index of a step record in the graph's history: the runs that have published its messages again.
 
-        A run does that if it continues the state of a failed run in another branch, which its own readers do not see.
+        A run can continue the state of a failed run in another branch. Its readers do not see that branch, so it
+        publishes the failed run's messages again.
         """
         self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
         """The changes of runtime contexts: by run, invocation and the namespace of the graph with that context."""
@@ -150,7 +152,7 @@ class GraphState:
                 self.taken_back_messages[namespace, channel] = last_id, messages
             case ["told", namespace, channel]:  # a checkpoint has those messages again
                 self.taken_back_messages.pop((namespace, channel), None)
-            case ["shown", index]:  # this run has published the messages of a change again
+            case ["shown", index]:  # this run has published the messages of that step record again
                 self.republished_in[index].add(run_id)
             case ["context", invocation, namespace, _call_id, change]:
                 self.context_changes[run_id, invocation, namespace].append(change)

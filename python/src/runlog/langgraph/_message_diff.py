@@ -94,7 +94,10 @@ class Changes:
 
 
 class MessageTracker:
-    """The messages that were published or hidden, or were in the state before. `namespace` is that of a graph."""
+    """Keeps a copy of each known message: those that were published or hidden, or were in the state before.
+
+    In all methods, `namespace` is that of the graph with the state, and not that of a node in it.
+    """
 
     def __init__(self, subgraphs: Subgraphs, hidden_messages: HiddenMessages) -> None:
         self._subgraphs, self._hidden_messages = subgraphs, hidden_messages
@@ -177,6 +180,7 @@ class MessageTracker:
 
     def _edited_calls(self, writes: Sequence[tuple[str, Any]]) -> Iterator[Correction]:
         """Yields the corrections for the tool calls that a person has edited while approving them."""
+        # LangChain's approval middleware writes the channel `EDITS`: the new `name` and `args` by call id.
         for call_id, edit in dict(writes).get(EDITS, {}).items():
             if correction := self.current_call(logged_id(call_id), edit):
                 yield correction
@@ -190,6 +194,7 @@ class MessageTracker:
         if new.is_in_chat and (self._is_hidden(old) or (is_subagents_text and write.is_last)):
             changes.new.append(WrittenMessage(write.message, new.channel, new.is_in_chat))
             if is_text(old.visible):  # remove the subagent's copy of the text
+                # The transcript is searched by content. `later=0` picks the newest message with that content.
                 removal = Correction(id=str(write.key), before=old.visible, later=0, after=None, is_of_subagent=True)
                 changes.corrections.append(removal)
             return True
@@ -246,6 +251,7 @@ class MessageTracker:
                 if edit:
                     call = call._replace(name=edit["name"], arguments=text_of(edit["args"] or {}))
                 only_this = entry.visible._replace(calls=(call,))
+                # The message is found by its content. Only a correction of a user message needs an `id`.
                 return Correction(id="", before=only_this, later=0, after=only_this)
         return None
 

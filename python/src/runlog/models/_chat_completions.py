@@ -85,7 +85,7 @@ class ChatCompletionsFormat(ApiFormat):
         arguments of the tool calls must be whole, too.
         """
         choices = self._choices.values()
-        has_end_marker = self.is_over
+        has_end_marker = self.is_over  # `_reply_reading.py` sets it when `[DONE]` arrives
         has_requested_usage = bool(self._top_level_fields.get("usage")) or not self._requests_usage_chunk()
         if all(choice.has_ended() for choice in choices):
             return bool(choices) and (has_requested_usage or has_end_marker)

@@ -41,14 +41,14 @@ class EarlierCallMatcher:
     def take(self, best_calls: list[EarlierCall]) -> ToolStep:
         """Takes the first of some calls that fit equally well, unless the result could go to the wrong one."""
         call = best_calls[0]
-        is_new = not self._has_begun_anywhere(call)
-        if is_new and self._has_begun_as_standalone_step():
+        has_never_begun = not self._has_begun_anywhere(call)
+        if has_never_begun and self._has_begun_as_standalone_step():
             return self._invocation.standalone_step
         self._check_available(call)
-        # The calls differ, so a guess could give the result to the wrong one.
-        if is_new and not are_interchangeable(best_calls):
+        # If the best calls differ from each other, taking the first is a guess. Then none of them gets the result.
+        if has_never_begun and not are_interchangeable(best_calls):
             return self._invocation.standalone_step
-        if is_new and call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
+        if has_never_begun and call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
             advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
             warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
         self._scope_states.take(call.step)
@@ -118,5 +118,8 @@ def _is_approved(call: EarlierCall) -> bool:
 
 
 def _may_run_without_approval(call: EarlierCall) -> bool:
-    """A call without an interrupt counts only if this run is expected to execute it, or to continue it."""
+    """Returns whether a call has no interrupt, and this run may execute or continue it.
+
+    A call `is_due` if it is in the last reply, or if this run resumes an interrupt.
+    """
     return not call.interrupt_state and (call.is_due or call.has_begun)

@@ -94,8 +94,9 @@ class StepNames:
         for recorded, changed in self._reassigned:
             changed_fit = _fit(changed, recorded)
             likeness = _fit(request, changed)
-            # This request competes for the reply if two things hold. No untaken step fits it better than that reply
-            # has fitted the changed request. And it is at least as similar to the changed request as the recorded one.
+            # This request competes with the changed request for the reply if both hold:
+            # - No untaken step fits this request better than the recorded request has fitted the changed one.
+            # - This request is at least as similar to the changed request as the recorded request is.
             competes = best_own_fit <= changed_fit <= likeness
             if _fit(request, recorded) > changed_fit or (competes and likeness < _SAME_BUT_TIMES):
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
@@ -133,10 +134,10 @@ class StepNames:
     def _least_fit(self, step: _RecordedStep) -> int:
         """Returns the minimum fit with which a request may take a recorded step.
 
-        If a scope's history ends with model steps, a new host may discard them and send other requests. `droppable` has
-        the steps for which that is allowed, and `dropped` those that a host has discarded.
+        If a scope's history ends with model steps, a new host may drop them and send other requests. `droppable` has
+        the steps for which that is allowed, and `dropped` those that a host has dropped already.
         """
-        if step.name in self._replies.dropped:  # its prompt can depend on another discarded reply
+        if step.name in self._replies.dropped:  # its prompt can depend on another dropped reply
             return _SAME_BUT_TIMES
         # "retried" marks a reply that this run has inherited from the failed run that it retries.
         if step.name in self._replies.droppable and "retried" in self._journal.finished.get(step.name, ()):
@@ -150,7 +151,7 @@ class StepNames:
         has_stored_reply = any(step.ended_at < math.inf for step in candidates)
         if is_changed and has_stored_reply:
             if self._is_guess(request, candidates):
-                # A reply that may be discarded needs no guess: the request becomes a new step with its own name.
+                # A reply that may be dropped needs no guess: the request becomes a new step with its own name.
                 if first.name in self._replies.droppable | self._replies.dropped:
                     return request
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
@@ -161,6 +162,7 @@ class StepNames:
     def _is_guess(self, request: Digests, candidates: list[_RecordedStep]) -> bool:
         """Returns whether the order of the candidates is arbitrary, or another waiting request wants the first one."""
         first = candidates[0]
+        # Another candidate began before the first one had ended, so their order in the log is chance.
         were_parallel = any(step.digests != first.digests and step.called_at < first.ended_at for step in candidates)
         competitors = (waiting for waiting in self._waiting if waiting != request)
         return were_parallel or any(first in self._candidates(competitor) for competitor in competitors)
