@@ -1,5 +1,5 @@
 // Applies a bulk action to the runs of a filter: it lists the runs, waits for the confirmation, and sends a request for
-// each. The dialog shows its public fields.
+// each. The dialog shows the public fields of a `Batch`.
 import { get, isArchiveError, isTemporary, withCursor } from "../api/request.js";
 import { statusesOf } from "./actions.js";
 

@@ -122,7 +122,7 @@ export class Alignment {
     while (!this.#unmatched.hasStrict) {
       if (await this.#readStored(sent)) continue;
       // The log has ended, so this event is new. If it ends a text, the replay must have sent all that is stored of it.
-      // The first argument would be the stored event, for which `sent` stands in.
+      // The check takes a stored event and its replay. Nothing is stored for this event, so `sent` is passed as both.
       this.#unmatched.texts.checkNoTextBefore(sent, sent);
       this.#unmatched.notices.dropBefore(Infinity);
       return this.#addMissing(sent);

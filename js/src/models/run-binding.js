@@ -26,9 +26,8 @@ export const endedText = `this call belongs to a run or a step that has ended on
 const boundRuns = new WeakSet();
 
 /**
- * Returns the marks for a run or a step. A mark is the token that identifies a run and a scope in the async context.
- * The list has one mark, with one exception. A durable tool that is called outside all runs gets a dummy as its step,
- * which has none.
+ * Returns a list with the mark of a run or a step. A mark is the token that identifies a run and a scope in the async
+ * context. The list is empty for the dummy step that a durable tool gets when it is called outside all runs.
  * @param {string} what the name of the argument, for the error
  * @param {any} owner
  */
@@ -93,8 +92,8 @@ export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|exec
  */
 export function warnIfUnbound(caller) {
   if (isBound()) return;
-  // This call is unbound, so its run no longer counts as one that binds all its calls. `steps.remains` is the handle of
-  // a run: the same object as the `run` of its marks, and so the entry in `boundRuns`.
+  // This call is unbound, so its run leaves `boundRuns`. That set has runs by their handle, which is `mark.run` in a
+  // mark, and `steps.remains` here.
   if (caller) boundRuns.delete(caller.steps.remains);
   // `workingAgents` has the steps of each agent that is running in this process.
   for (const other of workingAgents.keys()) {

@@ -35,12 +35,12 @@ function unrecordedUsage(functions) {
  */
 function stopEvents({ heldRun, journal, functions }) {
   const { reason } = heldRun.signal;
-  // The running tools get results. The cluster adds such results only for the tool calls that this run has made, and
-  // not for an approved call from the interrupted run.
+  // After a cancel, each running tool gets a result. The cluster would add results for the tool calls that this run has
+  // made, but it would miss an approved call, which the interrupted run has made.
   if (hasCode(reason, "cancelled"))
     return [...functions.toolCallIds].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
-  // This record keeps the next lease from counting as a takeover. An old cluster without step records would show it to
-  // readers, so it gets none. `cutOff` says that a serverless invocation has run out of time.
+  // A `released` record keeps the next lease from counting as a takeover. `cutOff` says that a serverless invocation
+  // has run out of time. An old cluster without step records gets no record, because it would show it to readers.
   if (hasCode(reason, "released") && journal.clusterHasRecords)
     return [stepRecord({ released: true, cutOff: heldRun.isCutOff || undefined })];
   return [];
@@ -52,7 +52,7 @@ function stopEvents({ heldRun, journal, functions }) {
  */
 export async function giveBackIfDiverged({ heldRun, halt, level }) {
   const { reason } = halt.signal;
-  // Only a run from a claim (`served`) is assigned to another host afterwards. That host may have code that fits.
+  // Only a run of `serve` (`served`) is assigned to another host afterwards. That host may have code that fits.
   if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
   // Giving a run back needs a cluster with at least this level, which is the version of its rules.
   if (!(await level.has(jobsLevel, heldRun.signal, Infinity))) return false;

@@ -85,7 +85,8 @@ class Clock:
 
     def for_cluster(self, moment: datetime) -> datetime:
         """Converts a time that the agent has named to the cluster's clock. It never gets earlier."""
-        # `of_wall_time(0)` is what has changed since the cluster's response: skips, and changes of the wall time.
+        # `_cluster_ahead` was measured at the cluster's response. `of_wall_time(0)` is the offset of this clock from
+        # the wall time, and so adds the skips and the changes of the wall time since then.
         ahead = 0 if self._cluster_ahead is None else self._cluster_ahead + self.of_wall_time(0)
         return moment + timedelta(milliseconds=ahead) if ahead > _MAX_RESPONSE_TIME else moment
 
@@ -98,9 +99,9 @@ class Clock:
     def convert(self, record: JsonObject) -> None:
         """Changes the `until` in the record of another host to this clock.
 
-        For example, this clock is 3 s behind the writer's. `shift` is then -3 s, and is added to `until`. But `shift`
-        is also -3 s if both clocks agree, and the log's time has leaped 3 s since. The wait would then end too early.
-        So a negative `shift` counts only as far as leaps do not explain it.
+        `shift` is how far this clock seems ahead of the writer's. It is -3 s if this clock is 3 s behind. But it is
+        also -3 s if both clocks agree, and the log's time has leaped 3 s since. Adding it would then end the wait too
+        early. So a negative `shift` counts only as far as leaps do not explain it.
         """
         clock = record.get("clock")
         if self._leaps is None or not isinstance(clock, dict) or not record.get("until"):

@@ -187,7 +187,7 @@ class Run(Generic[RunInput]):
         Path. Every host gets it with these types. A result that cannot be stored fails the step with the code
         `result_not_stored`, and no retry calls `fn` again.
 
-        There is one exception, unless the agent is a TypedAgent. A result that `json.dumps` accepts is stored as plain
+        Plain JSON comes first, unless the agent is a TypedAgent. A result that `json.dumps` accepts is stored as plain
         JSON, so tuples come back as lists, and keys as strings. An enum in it stays an enum only if the return
         annotation of `fn` names its class. So does a named tuple, provided that JSON changes nothing outside it.
 
@@ -420,7 +420,7 @@ class Run(Generic[RunInput]):
         if self._execution.held_run.pid != os.getpid():
             work.close()
             raise RuntimeError("a run cannot be used after a fork. Call its steps in the process that has the run")
-        # Without the agent's context, a replay would give the step another name.
+        # This caller lacks the agent's context, so a replay would give its step another name.
         if not self._execution.held_run.has_global_hooks and current_run() is None:
             work.close()
             advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"

@@ -33,5 +33,6 @@ class KeyedLock:
                 queue.remove(turn)
                 if not queue:
                     del self._queues[name]
-                elif had_turn and queue[0].set_running_or_notify_cancel():  # a cancelled one passes the turn on
+                # If the next caller was cancelled, it is not woken. Its own `finally` then passes the turn on.
+                elif had_turn and queue[0].set_running_or_notify_cancel():
                     queue[0].set_result(None)

@@ -1,8 +1,8 @@
 """Detects when it is useless to retry a request to which a proxy keeps responding.
 
-A proxy in front of the nodes can respond to a request itself, for example with an error page. Often that passes, as in
-a deploy, and the request is retried. It does not pass if the address is wrong, the body is too large, or a firewall
-blocks the body. All times are in seconds.
+A proxy in front of the nodes can respond to a request itself, for example with an error page. Often the fault is
+temporary, as in a deploy, and the request is retried. It is permanent if the address is wrong, the body is too large,
+or a firewall blocks the body. All times are in seconds.
 """
 
 import math
@@ -21,7 +21,7 @@ _SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. A 413 for a smalle
 
 
 class ProxyResponseStreak:
-    """Counts the proxy responses that one request gets in a row. A status that suggests a passing fault resets it."""
+    """Counts the proxy responses that one request gets in a row. The status of a temporary fault resets it."""
 
     def __init__(self) -> None:
         self.count = 0

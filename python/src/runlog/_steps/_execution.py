@@ -59,6 +59,7 @@ class Execution:
         self.branch_query: JsonObject = {"head": held_run.first_run_id}
         """The request parameters that select the messages of `branch` as a prompt."""
         self.has_result_by_call_id = journal.has_result_by_call_id
+        """Whether a tool call has its result. It has the calls in the events of this run and of those it retries."""
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
@@ -79,9 +80,9 @@ class Execution:
         self.integrations: dict[object, Any] = {}
         """The state that each integration keeps for the whole run."""
         self.has_unreplayed_graph = journal.has_graph
-        """Whether the run has the records of a graph, and the agent has not reached their end yet."""
+        """Whether the run has a graph's records whose end the agent has not reached. LangGraph's `invoke` clears it."""
         self.cannot_check_graph = False
-        """Whether a check must not wait for the agent to reach the end of the graph's records.
+        """Whether a check may end although `has_unreplayed_graph` is still set.
 
         That is so if the check has stopped at a new step before the graph, or if the user's code runs the graph itself.
         """

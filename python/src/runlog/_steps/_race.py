@@ -66,7 +66,8 @@ class _Race:
         """Returns the winner that an earlier host has stored, and dismisses the inboxes of the others."""
         winner = self._racers[stored.branch]
         dismissed_before = [self._racers[index] for index in stored.dismissed_branches]
-        # Of the tasks that the program has passed in, only those are dismissed that the earlier host has dismissed.
+        # The branches that this race has started are always dismissed. A task that the program has passed in is
+        # dismissed only if the earlier host has dismissed it, too.
         self._inboxes.dismiss({*self._started_here, *dismissed_before} - {winner})
         return winner
 
@@ -79,8 +80,8 @@ class _Race:
         """Dismisses the inboxes of some branches, and returns them when they have ended."""
         dismissed = self._inboxes.dismiss(unfinished)
         await self._let_messages_return(dismissed, unfinished)
-        # `losers` has the branches whose later inbox steps are dismissed at once. Remove the tasks that the program has
-        # passed in: it can still await them, so their inboxes must work.
+        # `dismiss` has added these branches to `losers`, which also dismisses their later inbox steps. Undo that for
+        # the tasks that the program has passed in: it can still await them, so their inboxes must work.
         self._inboxes.losers -= set(self._racers) - set(self._started_here)
         return dismissed
 

@@ -56,7 +56,8 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> None:
         super().__init__(serde=serde)
         self.store, self._live_events = store, live_events
-        # Only `invoke` passes `live_events` and sets the next four. They stay None for the public `checkpointer(run)`.
+        # `contexts`, `drain`, `limit_counters` and `steering` are set by `invoke`, which also passes `live_events`.
+        # All five stay None for the public `checkpointer(run)`.
         self.contexts: RuntimeContexts | None = None
         """Stores and restores what nodes write into LangGraph's runtime context, which checkpoints lack."""
         self.drain: DrainHandler | None = None
@@ -66,15 +67,16 @@ class Saver(BaseCheckpointSaver[int]):
         self.steering: SteeringMessages | None = None
         """Adds user messages to a running graph."""
         self.invocation: list[Any] = []
-        """The first three items of the current `invoke` operation: `["invoke", name, checkpoint id]`.
+        """The start of the current `invoke` operation, `["invoke", name, checkpoint id]`. `_invocation` sets it.
 
         The fourth item is a list of the ids of the messages that the graph has got.
         """
         self.rejected = RejectedAttachments()
         """Replaces the attachments that a model has rejected with placeholders, in each value that is loaded."""
         self.write_order = WriteOrder()
+        """Makes a synchronous graph store the writes of its nodes before the checkpoint that contains them."""
         self.has_cache = False
-        """Whether a graph caches the results of nodes. LangGraph saves no writes for a cache hit."""
+        """Whether a graph caches the results of nodes, as set by `_invocation`. A cache hit has no writes."""
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
         self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
@@ -132,7 +134,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         if not self._live_events:
-            # A determinism check replays the agent, and must stop before any node runs. `invoke` does this itself.
+            # This is the public `checkpointer(run)`. A check (a read-only replay) must stop here, before any node runs.
             await self.store.execution.stop_if_check_is_done()
         thread, namespace = thread_and_namespace(config)
         self.opened.add(namespace)
@@ -269,7 +271,8 @@ class Saver(BaseCheckpointSaver[int]):
 
     def _continue_at(self, saved: CheckpointTuple, namespace: str, id: str, live_events: LiveEvents) -> CheckpointTuple:
         """Prepares the checkpoint at which a graph continues. Readers have its messages and its writes already."""
-        # The run gives a node its new decisions again. If they stayed in the writes, too, it would use them twice.
+        # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
+        # decision from the writes, or the node would use it for two interrupts.
         writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
         live_events.record_state(namespace, saved.checkpoint["channel_values"])
         for _, channel, value in writes:

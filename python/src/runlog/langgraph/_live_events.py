@@ -56,7 +56,7 @@ class LiveEvents(BaseCallbackHandler):
         hidden_messages: HiddenMessages,
     ) -> None:
         self.published_result_ids: set[str | None] = set()
-        """The ids of results that readers have from an earlier run."""
+        """The ids of results that readers have from an earlier run. `_tool_call_recovery` adds them."""
         self._execution = execution
         self._subgraphs = subgraphs
         self._hidden_messages = hidden_messages
@@ -209,7 +209,8 @@ class LiveEvents(BaseCallbackHandler):
         `has_interrupted` says that the call has paused for an interrupt before.
         """
         with self._lock:
-            # In this correction, both `before` and `after` have only the one call, as its tool gets it now.
+            # The correction finds the call by its id, and sets it to what its tool gets now. So `before` and `after`
+            # are the same: the message with only this call.
             correction = self._tracker.current_call(call_id, edit)
         text, published = _newest_call(self._execution.branch["messages"], call_id)
         if not correction or not published:

@@ -1,13 +1,14 @@
 """Handles the texts of models that their graph nodes have not saved in a message, such as the output of a guardrail.
 
 Readers have got such an *unsaved reply* while it streamed. It may be internal, but it may also be the graph's result.
-So it is ended with a mark in its metadata, and what follows depends on the run:
+Its end event gets a mark in its metadata. A *real* reply is a text without that mark. What follows depends on the run:
 
 - As soon as the graph has a real reply, the unsaved one is *withdrawn*: events remove it from the transcript.
 - If the run fails or is cancelled before the graph ends, its host withdraws it, too. Without a host, it stays.
 - If the graph ends without a real reply, it stays.
 
-A text also stays if its graph node returns nothing. A stopped graph node keeps its newest text.
+The text of a graph node that returns nothing counts as a real reply. If the run stops in the middle of a graph node,
+`_streamed_replies` decides which of its texts stays.
 
 In this file, a *text* is an assistant message with content. `writing_run_of(message, run_ids)` is true if one of these
 runs has written the message.
@@ -64,8 +65,8 @@ class UnsavedReplies:
             self._has_any = True
             if writing_run_of(reply, [held_run.run_id]):
                 self._add(reply["id"])
-        has_saved_reply = not all(map(is_unsaved_reply, texts))
-        if held_run.is_retry and not has_saved_reply:
+        has_real_reply = not all(map(is_unsaved_reply, texts))
+        if held_run.is_retry and not has_real_reply:
             await self._publish_again({reply["content"] for reply in texts})
 
     async def _read_finished_texts(self) -> list[JsonObject]:
@@ -76,7 +77,7 @@ class UnsavedReplies:
     def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
         """Returns the event that ends an unsaved reply. It withdraws the text if the graph has another reply."""
         if message.started and has_reply:
-            self._execution.provisional_texts.ids.add(message.id)  # a cancel can come before the event is stored
+            self._execution.provisional_texts.ids.add(message.id)  # a stop before the append withdraws it, too
         elif message.started:
             self._add(message.id)
         return message.end(WITHDRAWN if has_reply else {_MARK: True})
@@ -107,8 +108,8 @@ class UnsavedReplies:
         corrections = []
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)
-        has_saved_reply = not all(map(is_unsaved_reply, texts))
-        if has_saved_reply:
+        has_real_reply = not all(map(is_unsaved_reply, texts))
+        if has_real_reply:
             for reply in filter(is_unsaved_reply, texts):
                 if writing_run_of(reply, [execution.held_run.run_id]):
                     await execution.commit(withdrawal_events(reply["id"]))

@@ -77,7 +77,8 @@ class ToolSteps:
         if call.key in state.tool_results:  # the node is running again
             return call.replay(self._saver.load(state.tool_results[call.key]))
 
-        # A failed run can have begun this call before a person changed the decision. Then its outcome may still hold.
+        # For example, a person approves a call, the tool runs, and the run fails. The person then decides otherwise,
+        # and the graph reaches the call again. If the tool must not run again, the graph gets its old result.
         graph_id = call.request.tool_call["id"] or ""
         result: Result | None = self._earlier.outcome(graph_id, call.key, repeat=call.repeat, is_edited=bool(call.edit))
         if result is not None:
@@ -148,7 +149,7 @@ class ToolSteps:
 
         held_run = self._execution.held_run
         record = {"begin": name}
-        if self._store.decisions():  # if this run fails, the next decision must find the call
+        if self._store.decisions():  # if this run fails, the run with the next decision looks for the call
             record["call"] = call.key
             if held_run.is_retry:
                 record["firstRunId"] = held_run.first_run_id

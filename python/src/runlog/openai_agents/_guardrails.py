@@ -54,7 +54,8 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
             verdict = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
             return {"verdict": verdict, **encoded(output.output_info)}
 
-        # An inner agent can outlive its caller, and no step can begin then. A replay must not add a step either.
+        # An inner agent can outlive its caller, and no step can begin then. The guardrail also gets no step in the
+        # replay of a run in which an older version of this package gave it none.
         runs_without_step = invocation.caller.ended or await in_loop(
             invocation.execution.held_run.loop, _skip_step_if_unrecorded(invocation, name)
         )
