@@ -131,9 +131,9 @@ export class Versions {
    */
   #link(runId, text) {
     if (!runId) return nothing;
-    const later = new Set([runId]);
-    for (const [id, followed] of this.#follows) if (later.has(followed)) later.add(id);
-    const head = [...later].at(-1) ?? runId;
+    const descendants = new Set([runId]);
+    for (const [id, followed] of this.#follows) if (descendants.has(followed)) descendants.add(id);
+    const head = [...descendants].at(-1) ?? runId;
     const isNewest = head === [...this.#follows.keys()].at(-1);
     return html`<a href=${isNewest ? location.pathname : `?${new URLSearchParams({ head })}`}>${text}</a>`;
   }
@@ -151,8 +151,8 @@ export function inTurnOrder(runs) {
   /** @type {Run[]} */
   const ordered = [];
   for (const run of runs.filter(hadTurn).reverse()) {
-    const failed = run.retryOf ? ordered.findLastIndex((r) => r.runId === run.retryOf) : -1;
-    const later = failed < 0 ? [] : ordered.splice(failed + 1);
+    const failedIndex = run.retryOf ? ordered.findLastIndex((r) => r.runId === run.retryOf) : -1;
+    const later = failedIndex < 0 ? [] : ordered.splice(failedIndex + 1);
     const passed = later.filter(({ endedAt = Infinity }) => endedAt <= run.startedAt);
     ordered.push(...passed, run, ...later.filter((r) => !passed.includes(r)));
   }

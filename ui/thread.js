@@ -58,7 +58,8 @@ class ThreadView {
     this.thread = thread;
     this.branch = branch;
     this.causes = new FailureCauses(frame.draw);
-    // `want(key)` returns the last loaded value, and loads again if the key is new. These two keys serve only for that.
+    // `want(key)` of a LatestRequest returns the last loaded value, and loads again if the key is new. The next two
+    // requests use their keys only as that trigger, so their functions ignore them.
     this.summaries = new LatestRequest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
     // The id of the oldest message that the model still gets in full.
     this.viewStart = new LatestRequest(

@@ -92,8 +92,8 @@ export class StepTree {
 }
 
 /**
- * Flattens the tree to the steps that contain the text to find, and their ancestors. Each item is a Branch: a step with
- * its depth and its children.
+ * Flattens the tree to the steps that contain the text to find, and their ancestors. Each item, a "branch", is a
+ * StepNode: a step with its depth and its children.
  * @param {StepTreeProps} props
  * @param {(step: Step) => string} nameOf
  */

@@ -7,7 +7,7 @@ import { takenMessages, waitReason, withdraws } from "./special-events.js";
 
 /** @import { MessageTiming, OutlineResponse, Record, Run } from "../types.d.ts" */
 
-/** Events that arrive at most this many ms after another one belong to the same burst. */
+/** A live event joins the last burst if it arrives at most this many ms after the first event of that burst. */
 const burstMs = 20;
 
 export class Outline {

@@ -65,7 +65,7 @@ export async function chatResponse(log, posted, options = {}) {
     // The stream gets no abort signal, and the default options.
     return responseOf(await new ChatRequests(log, request.chatId).stream(Promise.resolve(reply), undefined, {}), hide);
   } catch (error) {
-    // A `Refusal` is a mistake of the frontend, and has its own status. 413 is for an error that has none.
+    // A `Refusal` is a mistake of the frontend. The response has the error's status, or 413 if the error has none.
     if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
       return new Response(error.message, { status: error.status ?? 413 });
     if (hasCode(error, "interrupt_outdated", "interrupt_not_pending"))
@@ -137,8 +137,8 @@ function unavailable(error, waitMs) {
 }
 
 /**
- * Reads a thread, and waits while a queued user message waits for the end of a cancelled reply. Until then, that
- * message is not in the conversation: a resume would miss it, and a cancel would lose it.
+ * Reads a thread. If a user message is queued behind a cancelled run, it first waits for the end of that run. Until
+ * then, the message is not in the conversation: a resume would miss it, and a cancel would lose it.
  * @param {Client} log
  * @param {string} threadId
  * @param {AbortSignal} signal

@@ -213,16 +213,16 @@ export class ChunkTranslator {
    * @param {any} chunk
    */
   *#newPart(event, chunk) {
-    const { step: id } = markOf(event);
+    const { step: modelCallId } = markOf(event);
     const isCall = chunk.toolCallId !== undefined;
     const staysInStep =
       this.#openMessageIds.size > 0 ||
       this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
-    if (!this.#step || (this.#step.chunks.length > 0 && !staysInStep && beginsStep(this.#step, id, isCall))) {
+    if (!this.#step || (this.#step.chunks.length > 0 && !staysInStep && beginsStep(this.#step, modelCallId, isCall))) {
       this.#step = { hasCalls: false, chunks: [] };
       yield { type: "start-step" };
     }
-    this.#step.id = id;
+    this.#step.id = modelCallId;
     this.#step.hasCalls ||= isCall;
     yield this.#addToStep(chunk);
   }

@@ -56,7 +56,7 @@ export const textOf = (part) =>
  */
 export function contentOf(part) {
   if (typeof part === "string" || part instanceof URL) return String(part);
-  // The part is binary data. Without Node's Buffer, only its length identifies it.
+  // A part with a `byteLength` is binary data. Without Node's Buffer, only its length identifies it.
   if (part?.byteLength >= 0)
     return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
   const field = contentFields.find((name) => part?.[name]);

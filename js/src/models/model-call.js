@@ -137,6 +137,7 @@ export class ModelCall {
     if (results.length === 0 || scope.isStopped || steps.isClosed) return;
     // A tool that sends the conversation to a model must invent results for the open tool calls. Do not store these.
     if (isInTool(scope)) return;
+    // `keepRun` is called at once, and keeps the run on this host. `finally` gets the function that ends this.
     const storing = pairing
       .storeResults(scope, results, { resultsDigest: this.#digests.results, isSilent })
       .finally(scope.keepRun());
@@ -211,8 +212,9 @@ export class ModelCall {
   }
 
   /**
-   * Anthropic accepts thinking only with the system prompt and the tools that it was signed with. If an earlier host
-   * has got this reply with others, later requests must drop its thinking.
+   * Anthropic accepts thinking only with the *setup* that it was signed with: the system prompt and the tools.
+   * `signedWith` is the digest of that setup. If a deploy has changed the setup since an earlier host got this reply,
+   * later requests must drop the reply's thinking.
    * @param {Reply} reply
    */
   #trackThinking(reply) {

@@ -41,10 +41,12 @@ export function messageStore(log, prefix) {
 }
 
 /**
- * Reports whether a save supersedes the messages in a run's log, so that `loadThread` must no longer add them. That is
- * so after the run was cancelled or lost, and if the user has cleared the thread. While a cancel is pending, it
- * is so only if the user has removed messages. Otherwise the save can be the last one of the host that is being
- * stopped, and may lack the unfinished reply.
+ * Reports whether a save supersedes the messages in a run's log, so that `loadThread` must no longer add them. It does
+ * in three cases:
+ *   - The run has ended as cancelled or lost.
+ *   - The user has cleared the thread.
+ *   - A cancel is pending, and the user has removed messages. A save that removes none can come from the host that
+ *     is being stopped, and may lack the unfinished reply.
  * @param {RunInfo} run
  * @param {number} count how many messages are saved
  * @param {number} before how many there were

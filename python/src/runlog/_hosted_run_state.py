@@ -1,6 +1,7 @@
 """The state that a host has for one run, from the lease to the end.
 
-The phases of that work share it: `_run_startup.py`, then the agent, and then `_run_ending.py` or `_stopped_run_cleanup.py`.
+The phases of that work share it: `_run_startup.py`, then the agent, and then `_run_ending.py` or
+`_stopped_run_cleanup.py`.
 """
 
 from dataclasses import dataclass, field
@@ -37,7 +38,7 @@ class Host:
     global_hooks: bool = True
     """The client's option that lets it set a task factory, and change `Thread` and `ThreadPoolExecutor`."""
     summarizes: bool = False
-    """Whether the agent reads its conversation itself, after its summaries."""
+    """Whether `serve` has the option `summarize`. The agent then reads its conversation itself, after its summaries."""
     conversations: ConversationCache = field(default_factory=ConversationCache)
 
 

@@ -71,7 +71,7 @@ async def _cancel_tasks(hosted: HostedRun, agent_task: asyncio.Task[Any]) -> Non
 
 
 async def _give_back_or_fail(hosted: HostedRun, reason: RunlogError) -> Stop:
-    """Fails a run that this host cannot continue, unless a host with other code may be able to."""
+    """Handles a run that this host cannot continue: gives it back for a host with other code, or else fails it."""
     # If a request fails, the next host meets the same error and ends the run.
     with contextlib.suppress(RunlogError, asyncio.TimeoutError):
         if await hosted.host.leases.last_requests.send(_give_back(hosted, reason)):
@@ -107,18 +107,18 @@ async def _close_cancelled_run(hosted: HostedRun, execution: Execution, agent_ta
 def _cancel_open_calls(hosted: HostedRun, execution: Execution) -> None:
     """Gives the result "cancelled" to each tool call that this host has begun, and that the cluster will not close.
 
-    After a cancel, the cluster closes only the calls that this run has made. It leaves out those of earlier runs: a
-    call that this run has approved, or one from a failed run that this run retries.
+    The cluster closes only the calls that this run has made. So this host closes those that an earlier run has made:
+    a call that this run has approved, or a call of a failed run that this run retries.
     """
     has_result_by_call_id = execution.has_result_by_call_id
     begun_by_failed_runs = execution.journal.retried_calls  # in a retry: the calls of the runs before it
-    # These calls need no result from this host: they have one, or the cluster will add it.
-    closed = {
+    # These calls need no result from this host: they have one, or this run has made them, so the cluster adds it.
+    needs_no_result = {
         call_id
         for call_id, has_result in has_result_by_call_id.items()
         if has_result or call_id not in begun_by_failed_runs
     }
-    for call_id in sorted(execution.begun_calls - closed):
+    for call_id in sorted(execution.begun_calls - needs_no_result):
         hosted.writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
 
 
@@ -141,13 +141,14 @@ async def _report_stop(hosted: HostedRun, reason: RunlogError) -> Stop:
 
 async def _give_up(hosted: HostedRun, reason: RunlogError) -> JsonObject:
     """Releases the lease of a stopped run. Returns the run if this ends it, or else an empty object."""
-    # The run sleeps, or waits for a message or a child. The release tells the cluster when the run is ready again.
+    # `waits_for` is set if the run has stopped because it only sleeps, or waits for a message or a child. The release
+    # passes that condition to the cluster, which makes the run ready when it holds.
     if hosted.held_run.waits_for and hosted.execution:
         await hosted.writer.drain()
         await hosted.execution.wait_requests.release(hosted.held_run.waits_for)
         return {}
     if reason.code == "released" and hosted.execution:
-        # `cutOff` says that a serverless invocation ran out of time. Too many of these in a row fail the run.
+        # `_leases.py` sets `is_cut_off` if a serverless invocation runs out of time. Too many in a row fail the run.
         record = {"released": True} | ({"cutOff": True} if hosted.held_run.is_cut_off else {})
         hosted.writer.add_after_stop(step_record(record))  # the next host does not count this one as a death
     await hosted.writer.drain()

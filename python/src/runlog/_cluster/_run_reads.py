@@ -50,7 +50,7 @@ async def read_events(
 
 
 async def read_events_without_records(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelope], int]:
-    """Returns a run's events without its step records, and its tail. Only an older node includes the step records."""
+    """Returns a run's events and its tail. It asks the node to omit step records, but an older node includes them."""
     found: list[EventEnvelope] = []
     offset = 0
     while True:

@@ -69,7 +69,10 @@ class LastingContexts:
         return tracker.persists_across_runs
 
     def _has_begun_without(self) -> bool:
-        """Returns whether an earlier host has begun the run without the step. A deploy can turn the option on."""
+        """Returns whether an earlier host has called the framework's steps without calling `%context` first.
+
+        That happens if a deploy turns the option on in the middle of a run. This host must then skip the step, too.
+        """
         scopes = self._execution.scopes
         names = (name.rpartition("/")[2] for name in scopes.order().recorded)
         # `is_next` is False if the replay has recorded steps left, and `%context` is not among them.

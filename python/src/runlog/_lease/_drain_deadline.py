@@ -15,7 +15,7 @@ from .._cluster._nodes import Nodes
 T = TypeVar("T")
 
 _LAST_REQUEST_TIME = 10.0
-# When the time of a drain is over, its last requests go on as long as a run is released in each such interval.
+# After the deadline of a drain, its last requests are cancelled once no run has been released for this many seconds.
 _OVERDUE_TIME = 2.0
 _BETWEEN_PROBES = 0.25
 # The timeout of the first probe. It grows after each timeout, or a slow cluster would never finish a request.

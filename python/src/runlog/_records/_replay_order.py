@@ -11,8 +11,8 @@ When the list is empty, the host has caught up. New results are then also handed
 
 Two kinds of recorded steps need not be called again:
 
-- A *dropped* model call: a deploy has changed the prompt, and no later step has used the old reply. `RecordedModelCalls` knows
-  which calls may be dropped.
+- A *dropped* model call: a deploy has changed the prompt, and no later step has used the old reply.
+  `RecordedModelCalls` knows which calls may be dropped.
 - An *optional* result: the retry of a run has inherited it from the failed run. `OptionalResults` orders these.
 """
 
@@ -65,7 +65,8 @@ class ReplayOrder(StepsByName):
         self._fatal = fatal
         self._entered = time.monotonic()  # when this host entered the scope
 
-        # The steps that have a cancel or a result in the history. They stay in this set when they are replayed.
+        # The base class has made `recorded`, the names of all recorded steps, and `_history`, the entries to replay.
+        # This set has the steps with a cancel or a result in the history. They stay in it when they are replayed.
         self._ended_in_history = self._history.cancels | self._history.results
         self._history.drop_calls(replies.dropped)
 
@@ -133,8 +134,8 @@ class ReplayOrder(StepsByName):
     async def stored_result(self, name: str, *, finished: bool) -> None:
         """Returns when a step may return its stored result, or may run. `finished` says whether it has a result."""
         if name in self._ended_in_history:
-            has_result = self._is_next(name) and await self._take_next()
-            if not has_result:
+            has_taken_result = self._is_next(name) and await self._take_next()
+            if not has_taken_result:
                 await self._wait(name)  # a step that was cancelled waits until that happens again
         else:
             self._advance()
@@ -150,7 +151,8 @@ class ReplayOrder(StepsByName):
         """Returns when a step may return the result that this host has just stored."""
         async with self._new_result_lock:
             has_result_meanwhile = self._open_steps[name] != self._results_seen
-            # The code may still be busy with another result, or a race may still be choosing its winner.
+            # The code may still be busy with another result, or a race may still be choosing its winner. `_race.py`
+            # counts such races in `undecided_races`.
             if has_result_meanwhile or self.undecided_races:
                 await let_code_run()
         del self._open_steps[name]

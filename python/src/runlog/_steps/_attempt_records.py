@@ -32,6 +32,7 @@ class AttemptRecorder:
         """Stores the function's value. Without a codec, it must be plain JSON."""
         attempt = self._attempt
         text, shape = self._encode(value, codec)
+        # With `withholds_result`, a tool stores no TOOL_CALL_RESULT: its call has one already, or gets one later.
         result_call_id = None if attempt.withholds_result else self._call_id
         if result_call_id is not None and isinstance(value, str):
             text = json.loads(text)  # a tool's string is stored without JSON quotes
@@ -47,9 +48,9 @@ class AttemptRecorder:
             record["shape"] = shape
 
         # The stored record of a model call may refer to long texts in its events. This host keeps the full record.
-        stored = (record | with_text_references(record, events)) if attempt.is_model_call else record
+        record_for_log = (record | with_text_references(record, events)) if attempt.is_model_call else record
         # The returned record also has the value's text as `content`, from which a tool's result is read.
-        return await self._await_append(record | {"content": text}, self._execution.commit(events, stored))
+        return await self._await_append(record | {"content": text}, self._execution.commit(events, record_for_log))
 
     async def store_failure(self, error_fields: JsonObject) -> JsonObject:
         """Stores the step's final failure."""
@@ -91,6 +92,7 @@ class AttemptRecorder:
         After `time_left` seconds, the rest of the attempt's timeout, it cancels them.
         """
         execution, attempt = self._execution, self._attempt
+        # The next attempt replaces this one. `_open_steps.py` reads the flag for the steps inside the attempt.
         attempt.is_superseded = True
         execution.waits.recheck()  # abandons the waits inside the attempt
         timer = None
@@ -103,7 +105,10 @@ class AttemptRecorder:
                 timer.cancel()
 
     def _remove_notes(self) -> None:
-        """Removes what the failed attempt has added to RUN_FINISHED, because a new host would not have that either."""
+        """Removes the failed attempt's notes, because a new host would not have them either.
+
+        A note is something that the attempt has added to RUN_FINISHED, such as an interrupt.
+        """
         execution = self._execution
         removed_ids = {id(note) for note in self._attempt.notes}
         for notes in (execution.notes, *(outer.notes for outer in execution.scopes.enclosing())):
@@ -117,8 +122,10 @@ class AttemptRecorder:
         try:
             await append
         except asyncio.CancelledError:
+            # The outer step can have ended its attempt early, as after a timeout. The append continues, so the
+            # next attempt of that outer step must find this step's outcome in the journal.
             is_outer_cut_off = attempt.outer is not None and attempt.outer.is_cut_off
-            if is_outer_cut_off and "step" in record:  # the next attempt of the outer step must find it
+            if is_outer_cut_off and "step" in record:  # a `retry` record has no field `step`
                 self._execution.journal.add_inner_outcome(record)
             raise
         return record

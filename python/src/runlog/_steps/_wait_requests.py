@@ -69,6 +69,7 @@ class WaitRequests:
         """Releases the run until a time, a message or the end of a child. It raises RunlogError if that fails."""
         if "until" in conditions:
             clock = self._held_run.clock
+            # `until` is a time of this host's clock. Adding `skew` converts it to the cluster's clock.
             until_in_log = round(min(conditions["until"], clock.now() + _MAX_AHEAD)) + clock.skew
             conditions = conditions | {"until": until_in_log}
         await self.nodes.send("POST", run_path(self._held_run.run_id, "/wait"), conditions, headers=self._headers)

@@ -82,8 +82,9 @@ class StateStore:
     async def load(self) -> None:
         """Computes the state from the records of the branch. Only the first call does anything.
 
-        An interrupt is open again if the run that resumed it has failed. That run can be in a sibling branch. This run
-        then loads the records of that run, because it must know which tools have run there.
+        An interrupt is open again if the run that resumed it has failed. For example, `r1` raises an interrupt, and
+        `r2` resumes it and fails. This run continues `r1`, too, so `r2` is its *sibling*, outside its branch. It then
+        also loads the records of `r2`, because it must know which tools have run there.
         """
         async with self._lock:
             if self.lineage:
@@ -166,7 +167,8 @@ class StateStore:
             if review := review_in(decision.interrupt):
                 self._reviews[decision.id] = review
         for decision in decisions:
-            is_unknown = not decision.entry  # it may concern a tool call, so it is treated like one
+            # The thread no longer lists the interrupt of a deleted run. Assume that it concerns a tool call.
+            is_unknown = not decision.entry
             if decision.call_id or is_unknown or decision.id in self._reviews:
                 self.tool_call_interrupts.add(decision.id)
                 if not decision.is_in_branch:

@@ -30,8 +30,8 @@ class ResultPairing:
     def expect(self, new_reader: ApiFormat, stored: StoredReply, request_position: str | None) -> None:
         """Registers the tool calls of a stored reply that the library is about to receive.
 
-        `new_reader` is a fresh parser for the reply's format. `request_position` is the `position_of` the request
-        that has got this reply.
+        `new_reader` is a fresh parser for the reply's format. `request_position` says how far the conversation was in
+        the request that has got this reply. It is a hash of that request's tool results (see `position_of`).
         """
         for call in _calls_in(new_reader, stored):
             tracked = self._track(call)
