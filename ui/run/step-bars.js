@@ -19,11 +19,9 @@ import { stepNamer } from "./step-names.js";
  * @property {number} steps the number of steps that it stands for
  */
 
-/**
- * Steps that would need more rows are only in the view "Steps". Bars that are narrower than `minBarWidth` pixels are
- * joined.
- */
+/** Steps that would need more rows are only in the view "Steps". */
 const maxRows = 6;
+/** Neighbouring bars that are narrower than this many pixels are joined. */
 const minBarWidth = 6;
 
 /**
@@ -71,7 +69,7 @@ function insertBar(rows, top, bar) {
       if (bar.step.status !== "finished") last.step = bar.step;
       return n;
     }
-    // That minimum width can make consecutive steps overlap by up to 3 pixels. They still share a row.
+    // A bar is at least 3 pixels wide, so consecutive steps can overlap by that much. They still share a row.
     const isOccupied = last && last.end > bar.x + 3;
     if (isOccupied) continue;
     rows[n].push(bar);

@@ -15,20 +15,20 @@ import { outputMetadata } from "./tool-result-metadata.js";
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
-  // `loop` is the state of one `invoke`. `steps` (agent-loop-steps.js) runs its steps, and `steps.signal` aborts when
-  // the loop must end.
+  // `loop` is the state of one `invoke`. `steps` (steps/agent-loop-steps.js) runs its steps. `steps.signal` aborts
+  // when the loop must end.
   const { steps } = loop;
   const { toolTimeoutMs: timeoutMs } = steps;
   const settings = {
     repeat,
     timeoutMs,
-    // A running tool times out when the loop ends.
+    // When the loop ends, a tool that still runs is stopped in the same way as by a timeout.
     endsWith: steps.signal,
     // `toModelOutput` gets the result before it becomes JSON, so types such as Date and Map must survive a takeover.
     exact: tool.toModelOutput !== undefined,
-    // `metadata` returns the metadata of the result event. With `watch`, the record stores what the tool changes in the
-    // SDK's context objects.
+    // Returns the metadata of the result event.
     metadata: outputMetadata,
+    // The step record stores what the tool changes in the SDK's context objects.
     watch: { context: loop.context, tool: name },
   };
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {

@@ -60,11 +60,12 @@ export async function readPlan(nodes, list, rules, inputs) {
   state.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
   const plan = planOf(list, state, rules);
 
-  // The list can also have results of tool calls. With the rule "pending", the plan must know which calls the agent
-  // has left to the frontend. The tool history of the branch shows that, so read it and plan again.
+  // The list can also have results for the open tool calls of `plan.parent`, the version that the new run continues.
+  // The plan is final if it has none, or if the rule allows results for all open calls.
   const { runIds, interrupts } = plan.parent.branch;
   if (rules.resultsForCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
-  // To match interrupts with calls, the plan needs the run of each call. The brief form of the history lacks it.
+  // With the rule "pending", the plan must know which calls the agent has left to the frontend. So read the tool
+  // history and plan again. Its brief form lacks the run of each call, which is needed to match calls with interrupts.
   const brief = interrupts.length === 0;
   const { toolCalls } = await nodes.json(
     runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),

@@ -1,5 +1,5 @@
 // Searches the branches of a thread, and finds where a new branch begins. An edit or a regenerated reply starts a new
-// branch. All ids are those of the cluster.
+// branch. All ids are as the cluster stores them, with the prefix of the tenant.
 import { fallback } from "../errors.js";
 import { readBranch } from "./thread-and-branch-reads.js";
 import { threadPath } from "./api-paths.js";
@@ -72,7 +72,8 @@ export async function findBranch(nodes, thread, newest, test) {
 export async function branchPointFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
   const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
-  // The page is enough if the run that was found has all the messages before the page.
+  // `found.older` counts the messages that the found run's branch has before the page. If it has all that the page
+  // omits, none must be copied, and the page is enough.
   if (!nextCursor || found.older === messagesOmitted) return found;
   const { messages } = await readBranch(nodes, thread, { runId: runIds.at(-1) });
   return lastRunWithin(nodes, thread, branch, [...messages.slice(0, messagesOmitted), ...kept]);

@@ -48,7 +48,7 @@ export class HeldRun {
   #abandon = sharedController();
   /** Aborts when the host stops waiting for the functions of steps: it releases the run, or they have returned. */
   #mayEnd = new AbortController();
-  /** Whether the run still needs its lease after its work has stopped, because functions of steps still run. */
+  /** Makes renewal.js keep the lease after the work has stopped, because functions of steps still run. */
   awaitsFunctions = false;
   /** When the newest request was sent whose response has confirmed the lease. */
   #confirmedAt;
@@ -73,11 +73,11 @@ export class HeldRun {
    * @type {unknown}
    */
   keeper;
-  /** Whether several clients of this process use the run. */
+  /** Whether several clients of this process have used the run. leases.js sets it. */
   shared = false;
   /** Whether this process has given the run up, or ended it. */
   over = false;
-  /** Whether the end of a serverless invocation has stopped the work. */
+  /** Whether the end of a serverless invocation has stopped the work. The drain in js/index.js sets it. */
   isCutOff = false;
   /**
    * Returns the events to store before the run is released.
@@ -227,9 +227,9 @@ export class HeldRun {
    */
   async awaitFunctionsBefore(status, returned) {
     const stopReading = new AbortController();
-    // `endWaits` lists the statuses for which a deferred child would start. So this resolves at once if no child waits
-    // for this status, and otherwise with `returned`.
     const init = { signal: stopReading.signal, patienceMs: Infinity, urgent: true };
+    // `endWaits` lists the statuses for which a deferred child would start. So `waited` resolves at once if no child
+    // waits for this status, and otherwise with `returned`.
     const waited = readRun(this.#nodes, this.runId, init).then((run) => run.endWaits?.includes(status) && returned);
     // If the work has stopped already, the run's signal would end the wait at once. Then only `#mayEnd` ends it early,
     // and `awaitsFunctions` keeps the lease renewed.

@@ -82,7 +82,8 @@ const openCallsFor = async ({ steps, scope }) =>
   isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
- * Reports whether a call is still free for an invocation, on this host and on earlier ones.
+ * Reports whether a call is still free for an invocation: no other scope runs its tool, no invocation in this scope was
+ * matched with it, and this scope has called no step for it.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
@@ -149,6 +150,7 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
 function assign(caller, call, invocation, { isAmbiguous }) {
   const { steps, scope } = caller;
   // A call without an interrupt needs no approval, so it counts as approved.
+  // `hasBegun` is about earlier runs, and `toolPlaces` about this one.
   const { id, hasBegun, payloads, interruptState = "approved" } = call;
   const isFirstStart = !hasBegun && !steps.toolPlaces.has(id);
   if (isFirstStart && ranAsStandaloneStep(caller, invocation)) return undefined;

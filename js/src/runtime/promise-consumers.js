@@ -1,6 +1,6 @@
-// JavaScript does not tell a promise who waits for it, or that it has lost a `Promise.race`. An inbox step must know
-// both, because it must not take user messages that nobody would read (see lost-race-detection.js). So this file
-// monkey-patches the promises of steps, and records their *consumers*: each `then` and each `await`.
+// An *inbox* is a step that takes the user's queued messages. It must not take messages that nobody would read (see
+// lost-race-detection.js). But JavaScript does not tell a promise who waits for it, or that it has lost a race. So this
+// file monkey-patches the promises of steps, and records their *consumers*: each `then` and each `await`.
 //
 // `Promise.race` passes the same two native functions to the `then` of all its entries: the `resolve` and `reject` of
 // its own promise. They are called *settlers* here. Once one entry has called a settler, the other entries have lost.
@@ -99,7 +99,8 @@ function then(step, onValue, onError) {
   const settlers = settlersAmong(onValue, onError);
   const chained = callNativeThen(this, onValue, onError, settlers !== undefined);
 
-  // A stack trace is expensive, so look for a race only if an inbox is involved.
+  // A stack trace is expensive, so look for a race only if this promise stems from an inbox (`watched`), or if the
+  // code that has called its step has an open inbox.
   const needsCaller = settlers && (watched || step?.scope.races.hasInbox);
   const combinator = needsCaller ? combinatorIn(new Error()) : undefined;
   if (step && isRace(combinator)) racedSteps.add(step);

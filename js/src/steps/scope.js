@@ -159,8 +159,8 @@ export class Scope {
       call,
       ...options,
     });
-    // If this run has not made the call, an interrupted run has, and a person has approved it. Keep the outcome, so
-    // that another agent loop in this run does not execute the call again.
+    // A call that this run does not have comes from an interrupted run, and a person has approved it. Keep its outcome,
+    // so that another agent loop in this run does not execute the call again.
     if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
@@ -301,8 +301,8 @@ export class Scope {
   }
 
   /**
-   * Reports whether a waiting step is given up, because the code of this scope has ended. The one exception is a step
-   * that waits for its next attempt after the agent has returned.
+   * Reports whether a waiting step is given up. That happens once the code of this scope has ended, with one exception:
+   * if the agent has returned, a step that waits for its next attempt goes on.
    * @param {Task} task
    */
   abandons({ awaited }) {

@@ -24,7 +24,8 @@ _MAX_RUNS = 1000  # that one claim can ask for
 # A claim asks for this many runs, or for 1.5 times as many as the last one has got. So the fastest host does not take a
 # whole burst.
 _MIN_RUNS = 4
-_NOTHING_CONFIRMED = "none"  # makes a node ask this host for a confirmation before each takeover
+# Before a node hands out runs whose leases have expired, the host must confirm that it no longer works on them.
+_NOTHING_CONFIRMED = "none"  # makes the node ask for that confirmation
 _SHORT_RETRY_TIME = 2.0
 
 

@@ -3,6 +3,9 @@
 The log has two kinds of content, which come with separate requests: the visible events, and the hidden step records.
 The events are read first, because a record omits data that the events right before it contain.
 
+Records of two kinds of other runs count, too. A "retried" run is a failed run that this one repeats. An "earlier" run
+has resumed the same interrupts before this one.
+
 A host in `serve` gets its runs with a request that is called a claim. `held_run.claim` is what the response says about
 this run. For a new run, that can be all there is to read.
 """
@@ -75,8 +78,7 @@ async def _read_events(nodes: Nodes, held_run: HeldRun, journal: Journal) -> _Ru
 async def _read_records(nodes: Nodes, held_run: HeldRun, *, resumes: bool) -> StepRecords:
     """Reads the step records of this run, and of the runs that it continues.
 
-    `resumes` says that the run's input has decisions on interrupts. An "earlier" run is then one that has resumed the
-    same interrupts before. A "retried" run is a failed run that this one repeats.
+    `resumes` says that the run's input has decisions on interrupts, so there can be earlier runs.
     """
     claim = held_run.claim or {}
     has_no_records = claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry

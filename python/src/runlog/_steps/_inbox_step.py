@@ -52,7 +52,7 @@ class InboxStep(WaitStepCall):
         inboxes = self.execution.scopes.inboxes()
         with inboxes.opened(self._race_entry):
             if inputs := await super().finish():
-                # `tasks_around` has the race branches that enclose this step. With messages, they win their races.
+                # The step has got messages, so each branch of a `Run.race` that encloses it (`tasks_around`) wins.
                 inboxes.with_messages.update(self._race_entry.tasks_around)
         if self._delayed_cancel:
             cancel_again(self._delayed_cancel)
@@ -85,7 +85,7 @@ class InboxStep(WaitStepCall):
                 await self._append(events, takes_messages=bool(inbox["events"]))
             except RunlogError as error:
                 self._race_entry.is_taking = False
-                # A race has dismissed the inbox during the append, and could not cancel it then.
+                # `Run.race` has set this flag during the append, when it could not cancel the step. So cancel it now.
                 if self._race_entry.is_dismissed:
                     raise asyncio.CancelledError from None
                 if error.code != "invalid_event" or inbox == last_rejected:

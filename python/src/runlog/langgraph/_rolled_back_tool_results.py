@@ -3,7 +3,7 @@
 Example: a person approves a payment, the tool pays, the run fails, and the person now denies it. The graph's state is
 rolled back to the interrupt (see `_reopened_interrupts`), but the payment stays. The model must learn of it, or it
 could pay again. Such a tool call is an *effect*: a dictionary with the fields of `StartedCall`. The effect is
-*settled*, and forgotten, when a node writes the message with its result.
+*settled*, and forgotten, when a graph node writes the message with its result.
 
 In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
@@ -29,7 +29,7 @@ def message_id_of(call_id: str, effect: JsonObject) -> str:
 def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[JsonObject]) -> Any:
     """Returns the result of a call that does not run again. `stored` is what its tool has returned, or None."""
     if stored is None:  # the tool has raised, was cancelled or was cut off, so the model gets an error
-        # `result_for` returns the conversation's result for the call, or else one with the text INTERRUPTED.
+        # Readers may have seen this call as cancelled, and the model gets the same text. INTERRUPTED is the fallback.
         cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
         content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
         stored = ToolMessage(content, tool_call_id=call_id, status="error")

@@ -100,8 +100,8 @@ class ExtraEvents:
     async def store_results_in(self, request_body: JsonObject) -> None:
         """Stores the results of built-in tools that the program runs itself, such as a shell of the Responses API."""
         item_by_call_id = _result_items_in(request_body)
-        # A tool call of an earlier run counts only if the provider keeps the conversation. Otherwise the request has
-        # just a placeholder from the history.
+        # The result can belong to a tool call of an earlier run, so count such calls as open, too. Do that only if the
+        # provider keeps the conversation. Otherwise the request has just a placeholder from the history.
         if item_by_call_id and (request_body.get("previous_response_id") or request_body.get("conversation")):
             for call in await self._execution.singleton(EarlierCalls).all():
                 if call.id in item_by_call_id:
