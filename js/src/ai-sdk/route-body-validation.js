@@ -44,8 +44,8 @@ export function requestOf(nodes, posted, options) {
   return {
     chatId: posted.id,
     messages: [last],
-    // `shown` is the frontend's list. If `messages` are the table's rows, the app can pass that list in the body's
-    // field `posted`.
+    // `shown` is the list that the frontend displays. With `fromTable`, `earlier` has the table's rows instead, so the
+    // app can pass the frontend's list in a field of the body that is also named `posted`.
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     // `endIn` finds the logged message after which the new one follows.
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,

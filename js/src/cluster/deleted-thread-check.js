@@ -5,8 +5,8 @@ import { follow } from "./tail.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
 /**
- * Returns the ordinal of a cursor's run: its number in the thread. A cursor is a position in the events of a thread,
- * such as `c3.17`, whose ordinal is 3. Deleted runs keep their numbers.
+ * Returns the ordinal of a cursor's run: its number in the thread, counted from 0. A cursor is a position in the events
+ * of a thread: `c3.17` has the ordinal 3, and the offset 17 in that run. Deleted runs keep their numbers.
  * @param {string} cursor
  */
 export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));

@@ -15,20 +15,21 @@ import { queuedIn } from "./posted-queue-edits.js";
  * @param {Rules} rules those for this kind of frontend
  */
 export function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
-  // Some kinds of frontend may send a result for any open call of an ended reply. On the newest branch, the last run
-  // must have ended. An older branch always qualifies.
+  // With the rule "open", the frontend may send a result for any call without one, if the reply has ended. Only the
+  // newest branch can have a reply that has not ended.
   if (resultsForCalls === "open") return parent !== newest || thread.runs[0].ended;
 
-  // The call must be in the tool history, and no result for it may wait in the queue.
+  // The other rule, "pending", allows only the calls that the agent has left to the frontend. First, the call must be
+  // in the tool history, and no result for it may wait in the queue.
   const call = calls.find((logged) => logged.toolCallId === toolCallId);
   if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
 
-  // A call with an interrupt needs a decision, and not a result.
+  // A call with an interrupt needs a decision, and not a result. That interrupt can be one of the call's own run, or an
+  // open one of a later run.
   const interruptsOfRun = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
   const callIdsOfRun = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
-  // A later run can raise an interrupt about the call, too.
   const openInterrupts = parent.branch.interrupts.filter(({ status }) => status === "pending");
-  // The transcript adds a suffix to a reused call id. `findCall` returns the transcript's id for that of an interrupt.
+  // The log adds a suffix to a reused call id, so an interrupt can name the call by another id. `findCall` converts it.
   const hasInterrupt = [...interruptsOfRun, ...openInterrupts].some(
     ({ interrupt }) => interrupt?.toolCallId && findCall(callIdsOfRun, interrupt.toolCallId) === toolCallId,
   );
@@ -36,9 +37,9 @@ export function maySendResult({ toolCallId }, parent, { thread, newest, calls = 
 
   // "pending" means that the run has ended and left the call to the frontend.
   if (call.status === "pending") return true;
-  // A run that ends with interrupts marks none of its calls as pending, so the frontend may send results for those
-  // without an interrupt. The exception is an interrupt of the kind "approval", which TanStack AI raises: that library
-  // holds its own tools back until the decision, so an open call can be the server's.
+  // A run that ends with interrupts marks none of its calls as pending. Its calls without an interrupt then count as
+  // the frontend's. That does not hold for TanStack AI's interrupts, of the kind "approval": the library holds the
+  // server's tools back until the decision, so this call can be the server's.
   return (
     interruptsOfRun.length > 0 && interruptsOfRun.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval")
   );
@@ -47,7 +48,8 @@ export function maySendResult({ toolCallId }, parent, { thread, newest, calls = 
 /**
  * Each open tab runs the frontend's tool, and posts its result. If another tab was faster, this returns the run that
  * already continues after the result at the end of the list.
- * @param {List} list
+ * @param {List} list `sending` has the messages that the user is sending now, and `earlier` those before them.
+ *   `shownRunId` is the last run that this tab has got
  * @param {ThreadState} state
  */
 export function runWithResult({ sending, earlier, resume, shownRunId }, { thread, newest }) {

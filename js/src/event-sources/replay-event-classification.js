@@ -36,6 +36,7 @@ export class ParsedEvent {
   opens = false;
   /** Whether this is a chunk that belongs to no stream. */
   hasNoStream = false;
+  // The comparison sets the next three fields: in unmatched-texts.js, alignment.js and unmatched-events.js.
   /** How many characters of the delta the log already has. */
   matchedChars = 0;
   /** The offset of a stored event. */
@@ -64,6 +65,8 @@ export class ParsedEvent {
     }
     /** Whether no delta at all can move past this event. */
     this.isBarrier = closesAll.has(event.type);
+    // This sets `closes`, `opens` and `hasNoStream`, and can add `bounds`. A chunk that continues its stream becomes a
+    // delta here.
     streams.update(this);
     /** The delta. It is empty for other events. */
     this.text = this.kind === "delta" || this.opens ? stringOrEmpty(event.delta) : "";

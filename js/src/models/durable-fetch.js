@@ -29,8 +29,8 @@ import { fetchUseOf } from "./unused-fetch-warning.js";
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
 /**
- * Marks the `init` of a request that a durable fetch has handled. If a program makes a durable fetch the global one,
- * the request comes back here when it is sent. The mark prevents an endless recursion.
+ * A flag in the `init` of a request that a durable fetch has handled. If a program makes a durable fetch the global
+ * one, the request comes back here when it is sent. The flag prevents an endless recursion.
  */
 const alreadyHandled = Symbol("passed");
 const originalFetch = globalThis.fetch;
@@ -155,7 +155,8 @@ const respondAfterEnd = (input, given, send) =>
   );
 
 /**
- * Handles the warnings for a request to a model API: its run does use the fetch, but may not be the right run.
+ * Is called for a request to a model API. It notes that the run uses the durable fetch, so that the run does not warn
+ * of an unused one. It also warns if the request may have got the wrong run, or none.
  * @param {Caller | undefined} caller
  */
 function checkUse(caller) {

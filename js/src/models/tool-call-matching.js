@@ -69,7 +69,8 @@ function unexpectedIdOf({ steps, scope }, { id }) {
 }
 
 /**
- * Reports whether a request to the model has given a call its result, so that no invocation can give it one.
+ * Reports whether a call has got its result from a later request to the model, which repeats the results of tools, and
+ * not from a step. No invocation can then give it one.
  * @param {Caller} caller
  * @param {string} id
  */
@@ -86,7 +87,7 @@ const gotResultFromRequest = ({ steps, scope }, id) =>
 function findCandidates(scope, { name, args, id }, unexpectedId) {
   const expected = expectedCallsOf(scope);
   // The model call can have been in another scope, for example inside a step that has returned the reply. Its id then
-  // decides, unless this scope has matched that id already, or is itself inside a tool.
+  // decides, unless this scope has matched that id already (`hasBegun`), or is itself inside a tool.
   const trustsUnexpectedId = unexpectedId !== undefined && !expected.hasBegun(unexpectedId) && !isInTool(scope);
   if (trustsUnexpectedId) {
     // This scope lacks the reply, so the call gets an empty one.

@@ -18,8 +18,8 @@ import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
  * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
- * @property {boolean} [unheard] it is a call of `run.inbox` that has lost a race, so nobody awaits its message. `wake`
- *   ends it when somebody waits for it again
+ * @property {boolean} [unheard] it is a call of `run.inbox` that has lost a race, so nobody awaits its message.
+ *   inbox-step.js sets it instead of `message`. Queued messages do not end such a wait, but `wake` does
  */
 
 /**
@@ -119,7 +119,8 @@ export class Waits {
   }
 
   /**
-   * Ends the wait of an inbox as a message does.
+   * Ends the wait of a step at once, as if a message had come. For example, the signal of an inbox has aborted, or
+   * somebody awaits an `unheard` inbox again.
    * @param {Task} task
    */
   wake(task) {
@@ -159,7 +160,7 @@ export class Waits {
     await turn();
     // An open request may show that another wait has ended earlier.
     await Promise.allSettled(this.#openChecks);
-    // A message or the end of a child may have come before a deadline that has passed.
+    // A message or the end of a child may have come before a deadline that has passed. `lookAtWatched` polls for them.
     const hasPassedDeadline = this.#unresolved.some(({ end }) => !end.child && !end.message);
     if (hasPassedDeadline) await this.lookAtWatched();
     await turn();

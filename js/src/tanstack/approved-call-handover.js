@@ -17,7 +17,8 @@ export const idInChatOf = ({ toolCallId, metadata }) =>
   metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
 
 /**
- * Finds the newest tool call with an id. Models can reuse ids, so older calls can have it, too. It returns:
+ * Finds the newest tool call with an id. Models can reuse ids, so older calls can have it, too. The newest call can
+ * also appear several times, if a frontend has posted it again. Each appearance is a *copy*. It returns:
  *
  *   - `olderEnd`: the index of the last message that belongs to such an older call, or -1
  *   - `firstCopy`: the first copy of the call after that index

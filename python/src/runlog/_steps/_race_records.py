@@ -61,6 +61,7 @@ def store_losses(execution: Execution, losers: set[Racer], started_by_race: list
     deciding_step = order.last_outcome
     if not deciding_step or order.has_unreplayed_steps:  # a replay stores nothing
         return
+    # `tasks_around` has the task that has called an open step, and the branches of races in which that task runs.
     for step, tasks_around in [*execution.tasks_around_step.items()]:
         losers_around = losers.intersection(tasks_around)
         if scope_of(step) == scope_of(deciding_step) and losers_around:
@@ -75,9 +76,10 @@ def _reserve_name(scopes: Scopes) -> str:
     if isinstance(order, ReplayOrder):
         return ""
     name = scopes.next_name("%race")
-    # An order lists the steps that earlier hosts have recorded, and expects this host to call them. The race writes
-    # this step directly, without a call, so it is removed from the order of its scope. `leave_to_framework` removes it
-    # from the agent's order, too. It is there if a host has died before it stored the first record of a graph.
+    # On a new host, an order lists the recorded steps that this host must still call. A race never calls `%race`, but
+    # writes its record directly, so the order of its scope must not wait for it.
     order.forget(name)
+    # The agent's own order can list it, too: if a race ran inside a graph, and its host died before the graph's first
+    # record, the step looks like one of the agent.
     scopes.leave_to_framework(name)
     return name

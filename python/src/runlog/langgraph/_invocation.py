@@ -124,7 +124,8 @@ class Invocation:
         if resumed:
             if not is_finished:
                 resumed = await resumed.prepare(self._live_events)  # a changed decision rolls the state back
-            # The changes that the failed runs have made to the runtime context count for this run, too.
+            # Earlier runs can have resumed the same interrupts, and failed. Their changes to the runtime context count
+            # for this run, too.
             self._contexts.run_ids = resumed.run_ids
 
         if is_finished:
@@ -161,8 +162,8 @@ class Invocation:
             turn = await self._turn_input.prepare(host_input)
             return _Start(turn.input, turn.new_message_ids)
         start = await self._start_with_decisions(host_input) if resumed else _Start()
-        # A deploy can have removed a graph node that the checkpoint needs, and the reply would be lost. That does not
-        # matter if user messages are waiting, because they start a new turn.
+        # The graph continues at its checkpoint. If a deploy has removed a graph node that it needs, the reply would be
+        # lost, so fail the run. Waiting user messages make this check needless, because they start a new turn.
         if not self._steering.waiting:
             self._check_nodes()
         return start
@@ -188,7 +189,10 @@ class Invocation:
                 self._saver.check_nodes(saved, graph.nodes, graph.channels)
 
     async def _end_determinism_check(self) -> None:
-        """Stops an agent that is only replayed against its records, unless the records of further steps follow."""
+        """Tells a determinism check, which only replays an agent against its records, that the graph is reached.
+
+        Running the graph would be new work. So the check stops here, unless the log has later steps to replay.
+        """
         self._execution.has_unreplayed_graph = False
         await self._execution.stop_if_check_is_done()
 

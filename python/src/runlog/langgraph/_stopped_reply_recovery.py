@@ -32,6 +32,7 @@ async def stopped_replies(
 ) -> list[JsonObject]:
     """Returns the partial replies in the AG-UI `conversation` that the state's messages lack, the newest first."""
     partial_replies: list[JsonObject] = []
+    # A host can die while several graph nodes stream texts in parallel. These are their ids. None counts as a reply.
     parallel_texts_by_run: dict[str, set[str]] = {}
     for message, run_id in _replies_after_state(store, conversation, in_state):
         if run_id not in parallel_texts_by_run:
@@ -80,8 +81,8 @@ async def _parallel_texts(execution: Execution, run_id: str) -> set[str]:
 
     Nobody knows which of them would have become the reply, so none counts. A live host withdraws such texts itself.
 
-    A host stores the end of a finished text together with a step record, which follows it. So the ends after the last
-    step record are those that the cluster has added for a dead host.
+    The cluster ends the open texts of a dead host, so their END events follow the run's last step record. The END of a
+    finished text comes before a step record, because the host stores the two together.
     """
     events = await _events_after_last_step_record(execution, run_id)
     ids = {event["messageId"] for event in events if _ends_reply(event)}

@@ -24,7 +24,7 @@ class SteeringMessages:
         self.waiting: list[JsonObject] = []
         """The messages that no model has got yet."""
         self.inserted: list[JsonObject] = []
-        """The insertions so far. Each has the `items` to insert `after` an item, at its occurrence number `count`."""
+        """The insertions so far. Each has `items`, which follow the `count`-th occurrence of the item `after`."""
         self.guardrails: list[InputGuardrail[Any]] = []
         """The guardrails that have checked the input of the run."""
         self._invocation, self._steer = invocation, steer
@@ -52,7 +52,8 @@ class SteeringMessages:
             last = input[-1] if input else None
             self.inserted.append({"items": new, "after": last, "count": input.count(last)})
         result = [self._with_result(item) for item in input]
-        # Insert from back to front, so that the remaining positions stay valid.
+        # Insert from back to front, so that the remaining positions stay valid. Of two insertions at one position, the
+        # newer is made first, so that it ends up behind the older.
         for inserted in reversed(sorted(self.inserted, key=lambda insertion: _position_of(insertion, input))):
             at = _position_of(inserted, input)
             result[at:at] = inserted["items"]
@@ -66,6 +67,7 @@ class SteeringMessages:
 
     async def _check(self, input: list[Any], context: Any) -> None:
         """Runs the input guardrails on an input with new messages, after the first input has passed them."""
+        # The first input has passed when `input_gate` opens. Only an inner agent has no `delayed_events`.
         assert self._invocation.delayed_events is not None
         await self._invocation.delayed_events.input_gate.wait()
         for guardrail in durable_guardrails(self._invocation, self.guardrails):
@@ -82,9 +84,9 @@ class SteeringMessages:
 
 
 def _position_of(inserted: JsonObject, input: list[Any]) -> int:
-    """Returns the index for an insertion.
+    """Returns the index in `input` directly after the item `inserted["after"]`.
 
-    If a handoff's filter has removed its item, it follows the last user message.
+    A handoff's filter can have removed that item. The index is then the one after the last user message.
     """
     after_item = [at + 1 for at, item in enumerate(input) if item == inserted["after"]][: inserted["count"]]
     if after_item:
