@@ -1,4 +1,5 @@
-// Works out which messages a watched chat must show for a state of its thread. The list has these pieces:
+// A *watched* chat is a chat of the AI SDK that is kept equal to its thread. This file works out which messages it must
+// show for a state of that thread. The list has these pieces:
 //   1. The history, from the log.
 //   2. The reply that the SDK is streaming, or a placeholder for the reply that it will stream.
 //   3. The user messages that wait in the thread's queue, and those that have not reached the log.
@@ -64,13 +65,14 @@ export async function updateWithoutRequest(view, thread) {
 /**
  * Prepares the update of the messages around the reply of the oldest request. The end of the request refreshes again.
  * @param {ChatView} view
- * @param {Request} request
+ * @param {Request} request `streams` says that the SDK is writing its reply. Aborting `over` ends the request
  * @param {Thread} thread
  * @returns {Promise<Update | undefined>}
  */
 export async function updateAroundRequest(view, { reply, streams, over }, thread) {
   const { conversation, readOptions } = view;
-  // Without a run, or with a silent reply, the request has nothing to stream.
+  // There is nothing to stream without a run, or if the agent replies to this message together with the next one
+  // (one case of `isSilent`).
   if (!reply?.runId || reply.isSilent) return undefined;
   // `from` is the offset in the run at which the reply begins. Only a take makes it greater than 0.
   const { runId, messageId, from = 0 } = reply;
@@ -133,7 +135,8 @@ function showQueueBehind(view, replyId, thread) {
 async function updateWithTakes(view, reply, thread, takes, streams) {
   const { conversation, readOptions } = view;
   const branch = await conversation.loaded.read(thread, readOptions);
-  // While the run is open, the tool calls from the reply before its first take on can still get results.
+  // In an open run, a tool call that a take has followed can still get its result. Given the first take, `splitAt`
+  // shows such calls as open, and not as failed.
   const firstTakeIfOpen = thread.runs[0].ended ? undefined : takes[0];
   const { before, after } = splitAt(reply, branch, firstTakeIfOpen);
   return () =>

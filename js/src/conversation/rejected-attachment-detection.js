@@ -5,8 +5,8 @@
 // 1. Each rejected prompt counts as a failure of its most likely attachments (the suspects), and a reply resets the
 //    count. After one to four failures, prompts leave the attachment out. If prompts still fail, the next most likely
 //    attachments are left out, too.
-// 2. An attachment stays out for good if the error blamed an attachment, and has stopped since. Otherwise the
-//    attachment is sent again after two runs with replies, as a last try.
+// 2. An attachment stays out for good if the error blamed an attachment, and prompts without it no longer get that
+//    error. Otherwise the attachment is sent again after two runs with replies, as a last try.
 // 3. If a prompt without any attachments fails with the same error, they were not the cause, and are sent again at
 //    once.
 import { mostLikelyOf, explainsError, isQuoted } from "./attachment-suspects.js";
@@ -41,7 +41,7 @@ import { matcherOf } from "./attachment-call-matching.js";
  * @typedef {Object} Rejection
  * @property {string} reason of the failed call
  * @property {number} turn the index of the user message of the failed run
- * @property {boolean} isFinal
+ * @property {boolean} isFinal the attachment stays out for good, and gets no last try (rule 2)
  * @property {number} replies the number of runs with a reply since then
  */
 
@@ -117,7 +117,7 @@ export class AttachmentVerdicts {
   #reviewLeftOut(leftOut, { calls }, suspects) {
     const hasReplied = calls.some(({ isAnswered }) => isAnswered);
     const reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
-    // If no attachment is a suspect, the errors of this run have another cause. A reply shows that this cause is gone.
+    // A run without suspects shows which errors have another cause: its own errors, or none if the model has replied.
     if (calls.length > 0 && suspects.length === 0) this.#unrelatedReasons = hasReplied ? [] : reasons;
     for (const file of leftOut) {
       if (!file.rejection) continue;

@@ -31,8 +31,10 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
   // The agent's result is wanted if this run is the child of a caller, or if the option `result` is set.
   const wantsResult = Boolean(heldRun.claim?.callerRunId || options.result);
   try {
-    // Did the agent return a plain value, and not events? Some values could be both, such as an empty array. Such a
-    // value is a result only if one is wanted. Without `hasAgent`, the program has passed events instead of a function.
+    // Did the agent return a plain value, and not events? An empty array, for example, could be both:
+    // - If a result is wanted, each value counts that is not clearly a source of events.
+    // - Otherwise a value counts only if it cannot be read as events, and comes from an agent function (`hasAgent`).
+    //   A program can also pass events instead of a function.
     const hasReturnedValue = await resultUnlessHalted.then(
       (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
       () => false,

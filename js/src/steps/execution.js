@@ -122,6 +122,7 @@ export class Steps {
   constructor(nodes, heldRun, options) {
     const halt = this.#halt;
     this.#heldRun = heldRun;
+    /** Tracks the tool calls that a person has approved for this run. */
     this.approved = new ApprovedCalls(nodes, heldRun, halt);
     /** Lets only the first loop of the run execute an approved call. */
     this.executions = new ApprovedCallLock(this);
@@ -207,7 +208,7 @@ export class Steps {
     return this.#ready;
   }
 
-  /** Forbids steps, because the agent returns events. */
+  /** Forbids further steps, because the agent returns events, or because the work on the run has stopped. */
   forbid() {
     if (!this.#closedReason && !this.used) this.#stopTrackingScopes?.();
     this.#closedReason ??=
@@ -464,7 +465,7 @@ export class Steps {
 
   // The state of the run
 
-  /** The step history: what the earlier hosts of the run have recorded. */
+  /** The part of the journal that has the steps which earlier hosts have recorded. */
   get past() {
     return this.#parts.journal.past;
   }
@@ -499,7 +500,7 @@ export class Steps {
     return this.#ready !== undefined;
   }
 
-  /** Whether the agent and all its steps have ended. */
+  /** Whether no step may begin any more: the agent and all its steps have ended, or `forbid` was called. */
   get isClosed() {
     return this.#closedReason !== undefined;
   }

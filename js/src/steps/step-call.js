@@ -28,7 +28,7 @@ import { rejectAsAbortedEarlier, rejectingOnAbort } from "./inbox.js";
  * @property {() => void} [onAbandoned] says that the step will never return
  * @property {boolean} [pulled] it only advances while code outside it reads its stream, and that code can call steps
  * @property {boolean} [doubtful] the runtime cannot tell whether it was called inside another step
- * @property {string} [callId] of a tool
+ * @property {string} [callId] for the step of a tool, the id of its tool call
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
  * @property {import("../runtime/lost-race-detection.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
@@ -68,6 +68,7 @@ export class StepCalls {
     const refusal = steps.refusal(scope);
     if (refusal) return refusal;
 
+    // The fast path: the journal is read already, and has the outcome of this step.
     const record = this.#recordForFastPath(task);
     if (record) return this.#replayFast(task, record);
 
@@ -94,6 +95,7 @@ export class StepCalls {
    */
   #replayOrPerform(task, isAfterThrow) {
     const { scope, name, streams } = task;
+    // Tell the replay order about this call. For a new step, it returns what a later host needs to repeat that order.
     const positionInOrder = scope.order.call(name, streams);
     // The fields of the step's start record, if the step is performed now. `late` is the stored name of `isAfterThrow`.
     const beginFields = { late: isAfterThrow || undefined, ...positionInOrder };

@@ -59,7 +59,7 @@ export class SavedThreads {
     let read = await saves.from(length - 1);
     const { base, replaces } = read[read.length - 1];
     const next = length - 1 + read.length;
-    // The last save has only a difference. Read again from the full save, and ignore the saves that have come since.
+    // If the last save has only a difference, read again from the full save. Ignore the saves that have come since.
     if (base < length - 1) read = (await saves.from(base)).slice(0, next - base);
     let total = 0;
     /** @type {any[]} */

@@ -3,8 +3,8 @@
 One process hosts many runs, so the tasks of one agent must not harm the process. For each such task, the factory:
 
 - wraps the coroutine (`_Guarded`), so that `sys.exit()` fails only the task;
-- replaces `cancel` (`TaskCancel`), to count cancels, and so that the process can exit although a task whose work is
-  given up ignores its cancel;
+- replaces `cancel` (`TaskCancel`), to count cancels. It also lets the process exit if a task ignores its cancel after
+  its work is *given up*: its run has stopped, or nobody needs the outcome of its step;
 - lets `_lost_race_detection.py` observe whether anybody still awaits the task.
 """
 

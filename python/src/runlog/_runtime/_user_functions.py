@@ -48,7 +48,7 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
         return await hooked_in_task(attempt.writer.held_run, attempt, lambda: _value_of(value))
     finally:
         if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
-            value.close()  # the hook has raised at its entry
+            value.close()  # the hook has raised at its entry, so nothing has awaited the coroutine
 
 
 async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:

@@ -95,8 +95,10 @@ class ResultCodec:
         """
         with suppress(ValueError):  # two keys are the same in JSON
             shape, subclasses = self._splitter.split(value)[1], self._splitter.subclasses
+            # Case 1: subclasses of built-in classes.
             if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
                 return shape
+            # Case 2: JSON changes the value, but nothing changes if its annotated named tuples are kept.
             with_named_tuples = _with_forms_of_json(value, keeps=self._is_annotated)
             if with_named_tuples == value and value != json.loads(text):
                 return shape

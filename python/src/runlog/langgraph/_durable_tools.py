@@ -75,8 +75,10 @@ class ToolCalls(BaseCallbackHandler):
         self._framework = Framework(
             self._current_namespace,
             pauses=(GraphBubbleUp,),
+            # In a drain, the host need not wait for the caller's nodes if a new host can run them again.
             cut_off=lambda: drain.cut_off(self._current_namespace()),
             encloses=lambda node: drain.encloses(node, self._current_namespace()),
+            # On the same condition, the host may release the run while the caller waits.
             can_release=lambda: drain.can_cut_off(self._current_namespace()),
         )
         self._fatal: Exception | None = None
@@ -136,7 +138,7 @@ class ToolCalls(BaseCallbackHandler):
 
         key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
         graph = graph_of(namespace)
-        is_hidden = self._live_events.is_call_hidden(graph, call_id)  # whether readers lack the call
+        is_hidden = self._live_events.is_call_hidden(graph, call_id)  # whether the run's readers are not shown it
         call = DurableCall(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
         try:
             with open_steps.running(self._steps.step_name(call_id), outer), self.as_current():
@@ -179,7 +181,7 @@ class ToolCalls(BaseCallbackHandler):
             self._keys.restart_node(namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        """Raises the interrupts of a node's tool calls, and corrects the results of calls that failed runs began.
+        """Raises the interrupts of a node's tool calls, or else corrects the tool results in its outputs.
 
         The interrupts are raised again here, because a ToolNode with `handle_tool_errors=True` swallows them as errors.
         """
@@ -187,6 +189,7 @@ class ToolCalls(BaseCallbackHandler):
             self.check()
             if interrupts := self.interrupts_of(namespace):
                 raise interrupts
+            # A failed run may have executed a call that a person has since denied or edited. Its real result counts.
             self._earlier.replace_rejections(outputs)
             self._earlier.remove_edit_notices(outputs)
 

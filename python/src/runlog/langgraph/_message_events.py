@@ -9,6 +9,8 @@ A *subagent* is a subgraph whose events carry a `subagentRunId`. A *hidden* mess
 
 An *unsaved reply* is a streamed text that its node has not written as a message, such as the output of a guardrail.
 Readers keep it only until the graph has a real reply.
+
+A *correction* changes a message that readers have already, such as a tool result that middleware has replaced.
 """
 
 from collections.abc import Sequence
@@ -117,9 +119,9 @@ class MessageEvents:
         """Returns the events that end the text of a message, and those of its tool calls."""
         visible = visible_form(written.message)
         self._has_reply |= bool(visible.text)
-        # `has_stayed` finds an unsaved reply with this text, which an earlier run of the turn has left.
+        # An earlier run of this turn can have left the same text as an unsaved reply (`has_stayed`).
         if not (reply or visible.calls) and self._unsaved_replies.has_stayed(visible.text):
-            return []  # readers have this text from an earlier run, for example as a draft that is approved now
+            return []  # readers still have it, for example as a draft that is approved now
         subagent = self._subgraphs.subagent_at(namespace)
         # A worker's message gets a mark, so that a later turn can keep it out of the graph's input.
         metadata = None if written.is_in_chat or subagent else WORKER_METADATA

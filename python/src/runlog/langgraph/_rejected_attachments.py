@@ -5,8 +5,10 @@ files with a placeholder each time a value of the state is loaded from a checkpo
 because a reducer may only append.
 If a file no longer counts as rejected, for example with another model, the placeholder becomes the file again.
 
-`RejectedMessages` is the set of the ids of the messages that have a rejected file. It also has the `conversation`, and
-all its `files`. A file has a `rejection` while it counts as rejected, and `was_rejected` stays true after that.
+`RejectedMessages` is a set of message ids: those with a rejected file. Its attributes are the `conversation`, and all
+`files` in it. A file has a `rejection` while it counts as rejected, and `was_rejected` stays true after that.
+
+The *name* of a file is a digest of its content. So a file gets another name if the user's code converts it.
 """
 
 import copy
@@ -93,8 +95,8 @@ class RejectedAttachments:
 class _RejectedFiles:
     """Decides whether a file in a loaded message counts as rejected.
 
-    A file has up to two names, which are digests of its content: `name` in the conversation, and `sent_as` in the last
-    prompt. They differ if the user's code has converted the file, for example by resizing it.
+    A file has up to two names: `name` in the conversation, and `sent_as` in the last prompt. They differ if the user's
+    code has converted the file, for example by resizing it.
 
     A file is looked up by its message id and its name. But the user's code or a reducer can give a message an id that
     the conversation lacks. Then the name alone decides.

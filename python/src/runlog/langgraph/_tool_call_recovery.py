@@ -32,7 +32,8 @@ class EarlierCalls:
     - `_started` has the calls that have begun since the interrupt and have no result in the graph, with or without a
       rollback. `continue_as` continues their steps.
     - `journal.earlier_steps` has the steps of the failed runs as the cluster reports them. `continue_as` falls back to
-      it for a run that is not part of the graph's state.
+      it for a run that is not part of the graph's state. Such a step has a `result` only if the failed run has stored
+      one that the log's conversation lacks. This host adds it to its own copy of the conversation, and publishes it.
     """
 
     def __init__(
@@ -93,10 +94,10 @@ class EarlierCalls:
     def continue_as(self, name: str, call_id: str) -> None:
         """Makes the step `name` continue an earlier call, with its idempotency key, attempts and inner steps."""
         journal = self._execution.journal
-        # `journal.earlier_steps` has the steps of the failed runs that have resumed the same interrupts.
+        # The failed runs in `earlier_steps` are those that have resumed the same interrupts as this run.
         if step := journal.earlier_steps.tool(call_id):
-            # The run would publish the old result at its end. But the tool now runs again, so that result no longer
-            # counts, even if this attempt only pauses.
+            # The tool runs again, so drop its old result. Otherwise this run would publish that result at its end,
+            # even if the new attempt only pauses.
             step.result = None
         if started := self._started.pop(call_id, None):
             journal.continue_tool(name, started.as_step(call_id))
@@ -128,8 +129,8 @@ class EarlierCalls:
         result = result_of(graph_id, effect, stored, conversation)
         step = self._execution.journal.earlier_steps.tool(call_id)
         for message in results_in(result):
-            # Do not publish a result twice. If the model has reused the id, the event would replace another call's
-            # result. A `step.result` is only in this host's copy of the conversation, so readers still need it.
+            # Mark a result that readers have already, so that it is not published twice: if the model has reused the
+            # id, that would replace another call's result. But `step.result` is only in this host's `conversation`.
             is_unpublished = step and step.result
             if not is_unpublished and has_result(conversation, message.tool_call_id, text_of(message.content)):
                 self._live_events.published_result_ids.add(message.id)

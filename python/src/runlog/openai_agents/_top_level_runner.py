@@ -70,6 +70,7 @@ class TopLevelRunner:
             events.input_gate.record_model_call()
             await events.publish_results(data.model_data.input)
             steered_input = await steering.insert_into(data.model_data.input, data.context)
+            # Some providers reuse a tool call id, and the SDK would keep only its last result. So number the repeats.
             data.model_data.input = with_numbered_calls(steered_input)
             return await await_if_needed(users_filter(data) if users_filter else data.model_data)
 
@@ -79,7 +80,9 @@ class TopLevelRunner:
     async def _run_and_publish(self, agent: Agent[Any], input: Any, options: dict[str, Any]) -> RunResult:
         """Calls `Runner.run`, and then publishes the remaining replies and results, however it has ended."""
         install_runner_wrapper()  # makes the agents durable that tools start through the SDK's `Runner`
-        token = current_caller.set(None)  # if a tool calls `invoke`, this is still no inner agent
+        # Inside a tool, `current_caller` makes `Runner.run` treat its agent as an inner agent of that tool. Clear it:
+        # the agent of `invoke` is top-level, even if a tool has called `invoke`.
+        token = current_caller.set(None)
         try:
             result = await Runner.run(agent, input, **options)
         except asyncio.CancelledError:
