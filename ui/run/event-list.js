@@ -1,6 +1,8 @@
 // The tab "Events": a virtual list of a run's events. All rows have the same height, and only the visible ones are in
 // the DOM, so a run can have a million events. Step records, the events in which hosts store the results of steps, get
 // no rows. So the number of an event's row can be lower than its offset.
+//
+// The user can look at the run as it was earlier. The "shown moment" is that point: the offset after its last event.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { getText, runPath } from "../api/request.js";
@@ -101,7 +103,8 @@ export class EventList {
     const height = Math.min(maxListHeight, total * rowHeight);
     const scale = Math.max(1, (total * rowHeight) / maxListHeight);
     this.#scale = scale;
-    // While the run grows, only a user at the end stays at the end.
+    // Scroll to the shown moment when it changes. If it is the run's tail, scroll only if the user is at the list's
+    // end, so that new events do not move the rows that the user is reading.
     if (this.#scrolledTo !== offset && (offset < tail || this.#atEnd)) {
       this.#scrolledTo = offset;
       this.#isAutoScrolled = true;

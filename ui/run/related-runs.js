@@ -72,8 +72,8 @@ const childRow = (r) => {
 /**
  * @param {string} id the caller
  * @param {Children | undefined} children
- * @param {number} until the time of the shown moment. Children that began later are left out
- * @param {boolean} live the shown moment is the present one
+ * @param {number} until the time as of which the view shows the run. Children that began later are left out
+ * @param {boolean} live the view shows the present, so `until` does not apply
  */
 export function childrenTable(id, children, until, live) {
   const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [];

@@ -6,8 +6,8 @@
  * @typedef {object} Span an attempt in time
  * @property {Attempt} attempt
  * @property {number} from
- * @property {number} to if the attempt was cut off, which means that its host has gone, the last time at which it can
- *   have run
+ * @property {number} to its end. An attempt that has lost its host ("cut off") has no known end, so this is the last
+ *   time at which it can have run
  * @property {Step["status"]} status
  */
 

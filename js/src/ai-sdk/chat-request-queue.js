@@ -26,7 +26,7 @@ import { replyChunks, followTake, streamOf } from "./reply-stream.js";
  * @property {Reply} [reply] the result of `begun`
  * @property {boolean} [streams] whether the SDK writes the reply into the messages of the chat
  * @property {boolean} [isCut] whether the reply has ended because its run has taken the next user message from its
- *   inbox. That run goes on
+ *   inbox. That run goes on. reply-stream.js sets this
  * @property {AbortController} over is aborted when the request ends, for any reason
  */
 

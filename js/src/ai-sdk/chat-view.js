@@ -36,7 +36,7 @@ export class ChatView {
    * @type {string[]}
    */
   #queuedMessageIds = [];
-  /** Whether the first load has found an empty thread that was deleted. */
+  /** Whether the first load has found an empty thread that was deleted. The watcher sets it. */
   isDeleted = false;
 
   /**

@@ -33,6 +33,8 @@ export async function sendDecisions(log, request, thread) {
   if (run && !run.ended) return reply;
   const plan = await planFor(log, request, thread);
   // `rewrite.logged` is the conversation in the log. `edited` also has the frontend's edits, or the app's saved rows.
+  // `rewrite.to(wanted)` returns the input of a run that turns the logged conversation into `wanted`: the `messages` to
+  // send, and a `branchPoint` if logged messages change, so that the run must begin a new branch.
   const { parent: rewrite, before: edited } = plan;
   const { branch } = rewrite;
   // If rows are copied into the log, the copy stores their version, so that later saves count on from there. Only an

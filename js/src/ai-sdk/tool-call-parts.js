@@ -54,9 +54,9 @@ export class CallOutcomes {
     const result = this.#results.get(toolCallId);
     const entry = this.#interrupts.get(toolCallId);
 
-    // A tool's schema can transform the arguments that the model has sent. The mark of an interrupt then has the
-    // `input` after that, and `inputSchemaInput` is the one before. If an approver has edited the call, its own
-    // arguments count.
+    // A tool's schema can transform the arguments that the model has sent. The interrupt's mark then has both versions:
+    // `inputSchemaInput` as sent, and `input` as transformed. If an approver has edited the call, the mark is ignored,
+    // and the part shows the arguments of the call.
     const sent = tryParseJson(args) ?? {};
     const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(entry?.interrupt);
     const isTransformed = entry && JSON.stringify(input) !== JSON.stringify(inputSchemaInput);

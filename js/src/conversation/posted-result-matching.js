@@ -40,7 +40,7 @@ export function resultsFor(logged, posted) {
  */
 function findResult(callId, logged, posted) {
   const userMessage = logged.findLast(isUser);
-  // The list has user messages, but not the one that led to the call. So it cannot have the call's result.
+  // `posted` has user messages, but not the one that led to the call. So it cannot have the call's result.
   const isTurnOfOtherTab = userMessage && !hasMessage(posted, userMessage.id) && posted.some(isUser);
   if (isTurnOfOtherTab) return undefined;
   const results = untilIdIsReused(callId, messagesAfter(userMessage, posted)).filter(

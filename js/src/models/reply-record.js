@@ -56,8 +56,9 @@
  * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
  *   provider, and that in the conversation
  * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the extras that did not
- *   fit into the record's append. Each of the `places` stands for one extra: its index `at` among the extras, and its
- *   ids in the conversation. A host of the run `runId` appends those that have no `shown` record yet
+ *   fit into the append of the step's record, and so are appended later by a host of the run `runId`. `places` has one
+ *   entry for each: its index `at` among the extras, and its ids in the conversation. The host skips an extra that has
+ *   a `shown` record already
  *
  * Facts about the request.
  * @property {string} [askedAt] for a reply with calls: a digest of the tool results in its request. A later request

@@ -14,7 +14,8 @@ export class SameNameOrder {
   #recorded;
   #onReordered;
   /**
-   * The last early step, by its name without the number.
+   * The last early step, by its name without the number. It is kept because the name may repeat only later: if
+   * `fetch#1` is early and has no recorded `fetch#2`, it is reported when this host calls `fetch#2`.
    * @type {Map<string, string>}
    */
   #early = new Map();

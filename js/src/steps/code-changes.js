@@ -40,10 +40,11 @@ export class CodeChanges {
   /** @param {string} marker */
   #choosePath(marker) {
     if (this.#fitsNewPath(marker)) return this.#storeMarker(marker);
-    // The earlier host has made calls that this host has not repeated. If a stored result comes next, decide at once:
-    // during a wait, that result would reach the agent before this one.
+    // The earlier host has made calls that this host has not repeated, which suggests the old path. `isCallDue` says
+    // that the replay waits for such a call. If it does not, a stored result comes next. Then return false at once,
+    // because during a wait that stored result would reach the agent before the result of `changed`.
     if (!this.#scope.order.isCallDue) return false;
-    // The replay waits for a recorded call instead. A parallel branch may still make it in this turn of the event loop.
+    // A parallel branch may still make the awaited call in this turn of the event loop, so check again after it.
     return turn().then(() => (this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false));
   }
 

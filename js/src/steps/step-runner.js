@@ -110,14 +110,15 @@ export class StepRunner {
     if (!heldRun.isConfirmed) return true;
     // The log may reject this record, and that must show before the function has any effect.
     if (name.length > longNameChars) return true;
-    // The step may use a model's stored reply. After a deploy has changed the prompt, a later host discards that reply,
-    // unless a start record shows that a step may have used it.
+    // The step may use a model's stored reply. A later host with a changed prompt discards the replies that seem
+    // unused. The start record shows it that this reply must stay.
     if (scope.order.replies.actsOnReply(name)) return true;
     // The step may act on a decision, or on an earlier run's tool call. If this run fails, its interrupt opens again,
     // and the next run needs the record to know that the step has begun.
     const isToolCallOfOtherRun = callId !== undefined && !journal.toolCalls.ids.has(callId);
     if (journal.mayResume || isToolCallOfOtherRun) return true;
     // The step may kill each of its hosts. Without a stored start record, the number of its attempt might never grow.
+    // `leases` counts the leases that the run has had, so more than one means that a host has had it before.
     const isFirstStepAfterTakeover = heldRun.leases > 1 && !outbox.hasBegun;
     return attempt > 1 || isFirstStepAfterTakeover;
   }

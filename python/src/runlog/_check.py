@@ -65,7 +65,7 @@ async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: 
                 continue
             agent_of_run = run.get("agent") or None
             is_selected = agent_of_run == name and _has_prefix(run, prefix)
-            if is_selected and len(replays) != limit:  # always true if `limit` is None
+            if is_selected and len(replays) != limit:  # no length equals a `limit` of None
                 replays.append(await _start_replay(host, run, agent, slots))
             else:
                 left_out_by_agent[agent_of_run] += 1

@@ -25,8 +25,9 @@ def prompt_mark_of(execution: Execution, prompt: object, model: str | None) -> J
     """Returns the fields that name the attachments of a prompt in its record.
 
     A program can build its prompt for one model, and then send it to another one, such as a fallback. That prompt has
-    the placeholders of the first model (`expected_models`), so the outcome of the call counts for both. `promptFor`
-    lists the called model first, and then those other models.
+    the placeholders of the first model, so the outcome of the call counts for both. `read_rejected` collects the models
+    for which prompts were built in `execution.expected_models`. `promptFor` lists the called model, and then those
+    models, unless the called model is one of them.
     """
     if parts := files_in(prompt):
         others = () if model in execution.expected_models else sorted(execution.expected_models)

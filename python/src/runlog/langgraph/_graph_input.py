@@ -65,11 +65,11 @@ def new_for_graph(
 ) -> list[JsonObject]:
     """Returns the messages that the graph lacks: new user messages, and replies that it has not written.
 
-    Such replies were imported, or come from another agent. `given` has the ids of the messages that the graph has got
-    as input, and `run_ids` has the runs that have executed the graph.
+    Such replies were imported, or come from another agent. They count only after the last message in `given`, which has
+    the ids of the messages that the graph has got as input. `run_ids` has the runs that have executed the graph.
 
-    For example, the conversation is `Q1 A1 Q2 B2 Q3`. The graph has got `Q1` and has written `A1`. Another agent has
-    replied to `Q2` with `B2`. The result is `Q2 B2 Q3`. Such a reply counts only after the last given message.
+    For example, the conversation is `Q1 A1 Q2 A2 Q3`. The graph has got `Q1` and has written `A1`. Another agent has
+    replied to `Q2` with `A2`. The result is `Q2 A2 Q3`.
     """
     last_given = max((index for index, message in enumerate(conversation) if message["id"] in given), default=-1)
     new = []

@@ -31,8 +31,8 @@ def edit_of(request: ToolCallRequest, decisions: Decisions) -> JsonObject | None
     call = request.tool_call
     edits: dict[str | None, JsonObject] = field_of(request.state, EDITS) or {}
     action = {"name": call["name"], "args": call["args"]}
-    # After a review of one call, `request` has the edited call already. Its sign is that a decision of this run has
-    # the same name and arguments as its `edited_action`.
+    # After a review of one call, `request` has the edited call already. The call then equals the `edited_action` of a
+    # decision of this run.
     is_edited_per_call = any(field_of(payload, "edited_action") == action for payload in decisions.values())
     return action if is_edited_per_call else edits.get(call["id"])
 
@@ -96,7 +96,7 @@ def rejection_for(request: Any, payload: Any) -> Any:
     if not isinstance(request, dict):
         return payload
     if _is_about_all_calls(request):
-        # `consent_in` is False for a denial. Here that means that the payload has LangChain's own rejections already.
+        # Keep the payload if its `decisions` deny already (`consent_in` is False). Otherwise reject each call.
         if consent_in({"decisions": field_of(payload, "decisions")}) is False:
             return payload  # its rejections can have messages
         return {"decisions": [{"type": "reject"} for _ in request["action_requests"]]}
@@ -132,6 +132,7 @@ def _are_same_arguments(first: Any, second: Any) -> bool:
 
 def _check_edit_spelling(interrupt_id: str, payload: JsonObject) -> None:
     """Raises RunlogError for an edit that nothing reads. The tool would run with the original arguments."""
+    # In LangChain's form, the middleware reads `edited_action`. No form has `edited_args`.
     unread = ("edited_args",) if _has_form_of_langchain(payload) else ("edited_args", "edited_action")
     for field in unread:
         if payload.get(field) is not None:

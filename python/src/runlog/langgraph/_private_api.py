@@ -49,7 +49,7 @@ RESUME: str = _names.RESUME
 TASKS: str = _names.TASKS
 # The channel with the value that an entrypoint has saved.
 PREVIOUS: str = _names.PREVIOUS
-# LangGraph applies the writes of this task before it continues.
+# The task id for writes that come from no node. LangGraph applies them before it continues.
 NO_TASK: str = _names.NULL_TASK_ID
 # The checkpoint of a channel without a value.
 MISSING: object = LastValue(object).checkpoint()
@@ -122,11 +122,11 @@ def isolate_call_counters(config: RunnableConfig, resume_values: list[Any], firs
 
     It returns the number of the first interrupt without a resume value.
     """
-    node = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
+    node_scratchpad = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
     scratchpad = dataclasses.replace(
-        node,
-        resume=[*node.resume, *resume_values],
-        interrupt_counter=itertools.count(len(node.resume)).__next__,
+        node_scratchpad,
+        resume=[*node_scratchpad.resume, *resume_values],
+        interrupt_counter=itertools.count(len(node_scratchpad.resume)).__next__,
         subgraph_counter=itertools.count(first_subgraph).__next__,
     )
     config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: scratchpad}

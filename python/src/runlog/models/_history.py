@@ -106,6 +106,7 @@ async def _read(execution: Execution, query: JsonObject, conversation: list[Json
     as_in_prompt = []
     for message in conversation:
         as_in_prompt.append(_as_attachment(message) if message.get("id") in prompt["pictures"] else message)
+    # If the prompt has no attachments, pass no messages, so that `read_rejected` has nothing to look up.
     rejected = await read_rejected(execution, as_in_prompt if files_in(prompt["messages"]) else [], query["model"])
     if references := [_reference_to(as_in_prompt[file.index], file.part) for file in rejected.files if file.rejection]:
         # Read the prompt again. The node then puts placeholders at these parts.

@@ -45,7 +45,7 @@ async def choose_tool_step(execution: Execution, invocation: ToolInvocation) -> 
 
 
 def _find_by_id(calls: list[EarlierCall], log_id: str) -> EarlierCall | None:
-    """The transcript adds a suffix to an id that the provider has reused. The library's id lacks that suffix."""
+    """Returns the call with an id. The transcript adds a suffix to a reused id, and `log_id` can lack that suffix."""
     if not log_id:
         return None
     return next((call for call in calls if log_id in (call.id, without_suffix(call.id))), None)
@@ -60,6 +60,6 @@ async def _reject_if_decided_elsewhere(execution: Execution, log_id: str) -> Non
     # The id belongs to a call that this run has made or serves, or to the separate conversation of a tool.
     if log_id in scopes.used_call_ids or scopes.is_in_tool():
         return
-    # "Undecided" means that this run has no decision on the interrupt. Another run can have had one.
+    # Look for an interrupt about the call on which this run has no decision. Another run can have had one.
     if interrupt_state := await execution.singleton(EarlierCalls).undecided_interrupt_about(log_id):
         raise not_approved_error(log_id, interrupt_state)

@@ -10,7 +10,8 @@ The step stores the call's `Outcome`: its output, and what it has changed in the
 An output is held back if a guardrail can still replace it, or if the tool has paused: it runs an agent that waits for
 an approval. An inner agent is one that runs inside a tool.
 
-`invocation.delayed_events` publishes a held output later. Only the top-level agent has that object.
+An `invocation` is one call of the SDK's `Runner`. Its `caller` is the code that has made that call, and has the options
+of runlog's `invoke`. Its `delayed_events` publishes a held output later. Only the top-level agent has that object.
 """
 
 import copy
@@ -32,7 +33,8 @@ from ._tool_failures import call_tool
 from ._tool_outcome import INNER_USAGE, Outcome, ToolCallState
 from ._tool_output_codec import HELD, storable
 
-# The seconds that a tool gets to stop after its own timeout. The SDK waits forever for a tool that ignores the cancel.
+# After a tool's own timeout, the SDK cancels it, and would wait forever if it ignores that. So the step times out this
+# many seconds later.
 _CANCEL_TIME = 2.0
 
 
@@ -125,7 +127,7 @@ class _Call:
     async def _attempt(self, attempt: Attempt) -> Any:
         """Runs the tool, and returns the value of its step."""
         if delayed_events := self._invocation.delayed_events:
-            # If a timeout ends the whole `invoke`, each of these attempts gets a timeout record.
+            # Register the attempt, so that it gets a timeout record if a timeout ends the whole `invoke`.
             delayed_events.attempts[self._id] = attempt
         usage_counter = self._sdk_state.count_usage()
         try:

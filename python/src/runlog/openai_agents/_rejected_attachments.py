@@ -19,15 +19,15 @@ from .._run import Run
 async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     """Returns the attachments of `run.messages`, each with its rejection by `model` if it has one."""
     messages_by_id = {message.get("id"): message for message in run.messages}
-    # The search needs all messages, also those that the agent has dropped. The others are in the agent's version.
+    # The search needs the whole branch. Use the agent's version of each message, or the log's if the agent dropped it.
     branch = [messages_by_id.get(message["id"], message) for message in run._execution.branch["messages"]]
-    # This has each attachment of the branch, with the `index` of its message, and a digest as its `name`.
+    # `files` has each `Attachment` of the branch, with the `index` of its message, and a digest as its `name`.
     files = (await read_rejected(run._execution, branch, model)).files
-    in_same_message = {file for file in files if branch[file.index]["id"] in messages_by_id}
+    in_kept_messages = {file for file in files if branch[file.index]["id"] in messages_by_id}
     # The result keeps only the ids of dropped messages, so that each `index` stays valid. With their content, a similar
     # message of the prompt could be mistaken for them, and get their placeholders.
     conversation = [messages_by_id.get(message["id"], {"id": message["id"]}) for message in branch]
-    return RejectedMessages(conversation, _with_moved_files(in_same_message, files, run.messages))
+    return RejectedMessages(conversation, _with_moved_files(in_kept_messages, files, run.messages))
 
 
 def _with_moved_files(

@@ -20,8 +20,8 @@ Ending = Report | str
 """How a trial has ended: with its report, or with a message that says why its run does not end."""
 
 _POLL_INTERVAL = 0.003
-# If all trials are idle with nothing due for so many seconds, they count as stuck. They do not at once, because a run
-# that waits for its caller or for a concurrency limit becomes ready only a moment after that has ended or has room.
+# If all trials are idle with nothing due for so many seconds, they count as stuck. The delay is needed because a run
+# becomes ready only a moment after its caller has ended, or after its concurrency limit has room again.
 _STUCK_TIME = 0.25
 
 
