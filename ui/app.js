@@ -31,7 +31,7 @@ const frame = {
     frame.draw();
   },
   draw() {
-    // A long text that grows is expensive to format. Drawing takes at most about a third of the time.
+    // A long text that grows is expensive to format. So wait until `earliestDrawAt`, which `drawNow` sets.
     drawTimer ??= setTimeout(() => requestAnimationFrame(drawNow), Math.max(0, earliestDrawAt - performance.now()));
   },
   live(connected) {
@@ -73,6 +73,7 @@ function drawNow() {
   // An element loses the focus when its list moves it.
   if (focused !== document.activeElement) focused?.focus({ preventScroll: true });
   state.drawn?.();
+  // Pause twice as long as this drawing took, so that drawing takes at most about a third of the time.
   earliestDrawAt = start + 3 * (performance.now() - start);
 }
 

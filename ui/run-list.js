@@ -14,6 +14,7 @@ import { runRow } from "./run-list-row.js";
 
 /** @import { Frame } from "./types.d.ts" */
 
+// The filters of this view. The type `Route` in search/filters.js explains the fields.
 const route = {
   labels: {
     ...ofThread,

@@ -88,13 +88,13 @@ export async function invoke(run, agent, given = {}) {
         tools: options.tools ?? agent.tools,
         allowUntrustedInstructions,
       });
-      // If this run decides only on older interrupts, the newest tool call can still wait for its approval. The model
-      // must then not be called (`isIdle`), because its reply would close that call.
+      // The user can decide on an older interrupt while the newest tool call still waits for its approval. A new reply
+      // would close that call, so `isIdle` keeps the loop from calling the model.
       loop.isIdle =
         onlyClosesOlder(conversation, run.runId, await runSteps.decisions()) &&
         (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
-      // A new call that reused the id of an open call would replace it in the transcript.
+      // An open call is one without a result. A new call with the same id would replace it in the transcript.
       loop.takenIds = new Set(openIds());
     }
 

@@ -27,7 +27,7 @@ import { sourcedMessages, toUIMessages } from "./to-ui-messages.js";
 /**
  * @typedef {Object} ReplyAtRunEnd a reply as it was at the end of a run, with the conversation before it
  * @property {Row} row
- * @property {any[]} turns the UI messages of the last two turns
+ * @property {any[]} turns the UI messages of the last two turns. A turn is a user message and its reply
  * @property {ReturnType<typeof sourcedMessages>} sources the AG-UI messages of each of them
  * @property {string | undefined} runBefore the run before the reply's first
  */
@@ -88,7 +88,8 @@ async function replyAfterRun(log, thread, runId) {
     );
     return toUIMessages(lastTurn).at(-1)?.id;
   };
-  // Only the runs of this reply count, because retention can purge earlier ones between two versions.
+  // Count the runs of this reply, and not those of the whole branch. Retention can purge older runs between two saves,
+  // and that must not lower the version.
   let first = runIds.length - 1;
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
   const runsOfReply = runIds.length - first;

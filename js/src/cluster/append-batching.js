@@ -200,7 +200,8 @@ export class AppendBatcher {
 const newestAppends = new WeakMap();
 
 /**
- * Ends the wait of an append when its run stops. A listener for each append would cost much more CPU.
+ * Ends the wait of an append when its run stops. A run has only one append in progress, so one listener for each run is
+ * enough. A listener for each append would cost much more CPU.
  * @param {AbortSignal} signal
  * @param {WaitingAppend["settle"]} settle
  */

@@ -1,7 +1,8 @@
 // Finds the outcome of a write that a proxy has rejected, for example as too large. The proxy knows nothing about
 // earlier attempts of that write. Only a node can say whether one of them was carried out.
 //
-// Each append has a "producer number", a sequence number by which a node recognizes a retry.
+// Each append has a "producer number", a sequence number by which a node recognizes a retry. `isUnknown` says that an
+// earlier attempt has ended with an unknown outcome: it may have been carried out, or may still arrive.
 import { RunlogError, hasCode } from "../errors.js";
 /** @import { Child } from "../steps/child-calls.js" */
 
@@ -48,10 +49,11 @@ export async function resolveRejection(rejection, isUnknown, lookUp) {
 }
 
 /**
- * Returns the look-up for an append. It sends a small event with the append's producer number. A node checks that
- * number before the expected offset, so `producer_conflict` means that the append was carried out.
+ * Returns the look-up for an append. It sends the `fence` event with the append's producer number. If the node reports
+ * `producer_conflict`, the number is used up, so the append was carried out.
  *
- * If an attempt can still arrive, the small event is really stored, as a fence: it uses up the producer number.
+ * With `isUnknown`, the fence is meant to be stored. Otherwise it is only a probe, with an impossible expected offset.
+ * A probe works because a node checks the producer number before the offset.
  * @param {(init: import("./nodes.js").Init) => Promise<any>} post sends a request to the events of the run
  * @param {Record<string, string>} headers of the append
  * @param {((tail: number) => void) | undefined} onFence
@@ -59,7 +61,7 @@ export async function resolveRejection(rejection, isUnknown, lookUp) {
  */
 export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnknown) => {
   /**
-   * Sends the small event, and resolves with the response, or with the problem of an expected conflict. Unless `writes`
+   * Sends the fence, and resolves with the response, or with the problem of an expected conflict. Unless `writes`
    * is set, the request expects an impossible offset, so it only probes, and stores nothing.
    * @param {Record<string, string>} headers
    */
@@ -71,7 +73,7 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
         throw hasCode(error, "invalid_event") ? unknownOutcomeError(rejection) : error;
       },
     );
-  // Store the fence only if an attempt has an unknown outcome, and so can still arrive. Only a problem has a `code`.
+  // A success has no `code`. Only the problem of a conflict has one.
   const response = await sendFence(headers, isUnknown);
   const isFenceStored = !response.code;
   if (isFenceStored) onFence?.(response.tail);

@@ -75,8 +75,8 @@ async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
     const calls = allCalls.filter((call) => countsFor(model, call));
     // `end` is the index of the run's last message. The run can have sent only the attachments up to there.
     let end = lastReplyIndexes.get(runId) ?? notFound;
-    // The last reply may not be the last message. The run can have taken a user message from its inbox after that
-    // reply, and the model can have rejected an attachment of it.
+    // If the run has no reply, or a call has failed, ask the log for its last message. That can be a user message that
+    // the run has taken from its inbox after its last reply, with an attachment that the model has then rejected.
     if (end === notFound || !calls.every(hasReply)) {
       const lastId = await lastMessageIdOf(earlier, runId);
       const lastIndex = messages.findLastIndex(({ id }) => id === lastId);

@@ -120,7 +120,8 @@ export class UnmatchedTexts {
       const first = this.#queues.get(key)?.[0];
       if (!first) continue;
       if (first.text !== undefined) throw divergedError(first.stored, sent, "delta");
-      // A bound that is a delta of another text is removed here. A strict bound stays until `removeThrough` gets it.
+      // The text's queue begins with a bound. If that is a delta of another text, it has only closed this stream, so
+      // remove it now. Any other bound stays until the replay sends it, which calls `removeThrough`.
       const isClosedByStoredChunk = first.stored.kind === "delta";
       if (isClosedByStoredChunk) this.#shift(key);
     }

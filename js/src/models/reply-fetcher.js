@@ -63,6 +63,7 @@ export class ReplyFetcher {
       const response = await this.#send(signal);
       if (!response.ok) throw await errorOfResponse(response);
       const reply = await this.#readResponse(attempt, response, digests);
+      // If an attempt has opened a stream to the library, store the headers that the library has got with it.
       const headers = library.streamHeaders ?? reply.headers;
       // Anthropic's thinking is valid only with the same system prompt and tools. `signedWith` stores their hash.
       this.liveReply = asStored({ ...reply, headers, signedWith: digests.setup, ...attempt.mark });

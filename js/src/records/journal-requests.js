@@ -29,7 +29,8 @@ export const eventsPath = (runId, from, tail) =>
 
 /**
  * Parses one item of a page of records. It is `[offset, epoch, time, record]`. If the node has joined a start record
- * with its outcome, a fifth item has the time between the two. An older node sends objects.
+ * with its outcome, a fifth item has the time between the two, and `stored.time` becomes the time of the start. An
+ * older node sends objects.
  * @param {any} item
  * @returns {{ offset: number, stored: Stored }}
  */

@@ -35,12 +35,13 @@ export class ToolCalls {
    */
   idsWithResult = new Set();
   /**
-   * The events that give a call the arguments which the user has approved. They are stored with its result.
+   * For each call that an approver has edited, the events that give it the new arguments. invoke.js sets this, and
+   * invoke-state.js stores the events with the call's result.
    * @type {Map<string, object[]>}
    */
   edits = new Map();
   /**
-   * Whether a call that needs an approval may run.
+   * Whether a call that needs an approval may run. `restrictApprovals` in invoke-state.js sets this.
    * @type {(toolCallId: string, toolName: string) => boolean}
    */
   isApproved = () => true;

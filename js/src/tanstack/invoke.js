@@ -59,7 +59,8 @@ export async function invoke(run, chat, given) {
   const approved = await approvedCallsOf(runSteps, history, runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
   const passedOver = usesHistory ? passedOverInterrupts(history) : [];
-  // The transcript renames a call if a model reuses its id. `chat` needs the original ids of the decided calls.
+  // A call can have two ids: if the model reuses one, the transcript renames the newer call. `chat` finds a decision
+  // by the model's id, so `withIdsInChat` below gives that id back to each decided call.
   const decidedCalls = interruptedCalls(
     history.interrupts.filter((entry) => entry.byRunId === runId || passedOver.includes(entry)),
   );
@@ -78,7 +79,7 @@ export async function invoke(run, chat, given) {
     history.messages,
     await runSteps.rejected(history.messages, options.adapter.model),
   );
-  // Both forms lose the system messages that a frontend has sent, unless the program allows them.
+  // The history and the program's own messages both lose a frontend's system messages, unless the program allows them.
   const messages = usesHistory
     ? toChatMessages(withIdsInChat(readable, decidedCalls), { allowUntrustedInstructions })
     : forModel(readable, allowUntrustedInstructions);
@@ -92,7 +93,8 @@ export async function invoke(run, chat, given) {
     chat({
       ...options,
       ...state.options,
-      // Give each approved call the arguments that its approver saw, and restore the order within each reply.
+      // Give each approved call the arguments that its approver saw. Then put the reasoning, texts and tool calls of
+      // each reply back into the model's order, which the transcript does not keep.
       messages: applyLayouts(approved.reduce(withCallAsShown, messages)),
       middleware: [...state.options.middleware, tracker],
       stream: true,

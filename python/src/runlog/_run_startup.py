@@ -76,10 +76,10 @@ async def _read_missing_fields(nodes: Nodes, held_run: HeldRun, journal: Journal
         held_run.created_by = (await find_run(nodes, held_run.first_run_id) or {}).get("createdBy")
     if held_run.metadata is None:  # the response to the claim has left it out
         held_run.metadata = (await find_run(nodes, held_run.run_id) or {}).get("metadata") or {}
-    # A run that resumes interrupts continues work that began in an earlier run, and needs that run's input. With it
-    # comes `first_unset`: the fields of a pydantic input that its sender has not set. Those are usually in a run's
-    # metadata. A child from `run.defer` has no metadata, and so needs the same read. Only such a child
-    # has a `callerStatus`.
+    # Two kinds of run need the input with which their work began:
+    # - A run that resumes interrupts continues the work of an earlier run, and needs that run's input.
+    # - A child from `run.defer`, the only run with a `callerStatus`, needs `first_unset`: the fields of a pydantic
+    #   input that its sender has not set. Other runs usually have these in their metadata, but this child has none.
     if journal.has_decisions or held_run.run.get("callerStatus"):
         journal.first_input, journal.first_unset = await read_first_input(nodes, held_run.run_id)
 

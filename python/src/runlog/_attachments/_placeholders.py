@@ -50,7 +50,7 @@ class RejectedMessages(set[str]):
     def _match_converted_parts(
         self, prompt: list[Any], rejected: Attachment, matched: _Originals, unmatched: list[Attachment]
     ) -> _Originals:
-        """Looks for a rejected file that the prompt lacks among the unknown parts of the same message."""
+        """Looks for a converted copy of a rejected file among the parts of its message that match no file yet."""
         prompt_message = _find_in_prompt(self.conversation[rejected.index], self.conversation, prompt)
         unknown_part_ids = [id(part) for part in attachments_of(prompt_message) if id(part) not in matched]
         missing_files = [file for file in unmatched if file.index == rejected.index]
@@ -61,9 +61,9 @@ class RejectedMessages(set[str]):
 
 
 def _match_unchanged_parts(prompt: list[Any], files: Collection[Attachment]) -> tuple[_Originals, list[Attachment]]:
-    """Matches parts with files by content, and equal ones from the newest to the oldest.
+    """Matches parts with files by content. Returns the matches, and the files that match no part.
 
-    Also returns the other files.
+    If several files have the same content, the newest part gets the newest file.
     """
     originals: _Originals = {}
     unmatched = [*files]

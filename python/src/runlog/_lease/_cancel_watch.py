@@ -14,7 +14,7 @@ from .._cluster._nodes import POLL_TIME, Nodes
 from .._errors import RunlogError
 
 _SHORT_RUN_TIME = 0.05  # a run that ends within this time causes no request
-_MIN_POLL_TIME = 0.1  # a node that shuts down responds early
+_MIN_POLL_TIME = 0.1  # a node that shuts down responds at once, which must not cause a busy loop
 _PAUSE_AFTER_REJECTION = 60.0
 
 
@@ -60,7 +60,7 @@ class CancelWatch:
         """Sends one poll. Returns whether the next may follow at once: after a new cancel, or after a real wait."""
         began = time.monotonic()
         # `known` lists the cancels that this client has heard of, so that they do not end the poll. The cluster also
-        # reports a run that this client has dropped, until its lease expires. So such a run stays there for a while.
+        # reports a run that this client has dropped, until its lease expires. So it stays in `known` for a while.
         self._reported_at = {
             id: at for id, at in self._reported_at.items() if id in self._held_runs or began - at < POLL_TIME
         }

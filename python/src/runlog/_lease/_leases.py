@@ -32,13 +32,14 @@ class Leases:
         """`lease` is the lease time, and `takeover` is how long a run then waits for another host, both in seconds."""
         self.lease, self.takeover = lease, takeover
         self.is_invocation = False
-        """Whether these are the leases of one invocation of a handler."""
+        """Whether these are the leases of one invocation of a handler. `_session.py` sets it."""
         self.last_requests = LastRequests()
         """Limits the time of the requests that follow the work on a run, such as its release."""
         self._nodes, self._holder_name = nodes, holder
         self._acquiring: set[str] = set()  # the ids of the runs for which a request for a lease is in progress
         self._held_runs: dict[str, HeldRun] = {}  # by run id, each with its newest lease
-        self._pending: set[asyncio.Event] = set()  # each is set when a run is dropped, or when a `serve` claims no more
+        # `all_dropped` waits for these events. There is one for each held run, and one for each `claiming` block.
+        self._pending: set[asyncio.Event] = set()
         self._servings: set[asyncio.Event] = set()  # each is set when a `serve` has told the cluster that it leaves
         self._probing: asyncio.Task[None] | None = None  # during a drain, it moves requests away from silent nodes
         self._releasing = False
@@ -196,7 +197,7 @@ class Leases:
         self._releasing = True
         for held_run in self._held_runs.values():
             held_run.release("the client was closed")
-            held_run.functions.abandon()
+            held_run.functions.abandon()  # do not wait for the user's functions that still run
 
     async def _acquire_once(self, wanted: WantedRun, wait: float) -> HeldRun:
         if self.stopping.done():

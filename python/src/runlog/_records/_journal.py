@@ -29,8 +29,9 @@ from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
 
-# Placeholder offsets for the records and tool calls of retried runs. Both sort before all offsets of this run. The
-# records sort first, so `continue_earlier_tool` does not take such a tool call for a new one.
+# Placeholder offsets for the records and tool calls of retried runs. Both sort before all offsets of this run.
+# `_is_call_of_this_run` is true if a tool call starts before its step begins. The records sort first, so it is false
+# for a tool that a retried run has begun.
 _RETRIED_RECORD_OFFSET = -2
 _RETRIED_CALL_OFFSET = -1
 
@@ -84,7 +85,7 @@ class Journal:
     instruction_digests: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
     published_keys: set[str] = field(default_factory=set)
-    """The keys of the events that were stored once, outside steps."""
+    """The keys of the `shown` records. Each says that some events outside steps are in the log already."""
 
     # What has happened to the earlier hosts.
     takeovers: int = 0

@@ -8,11 +8,13 @@ A step ends with an outcome: a record with its value or its error. `StepCall.fin
 3. A crash has cut the step off, and the step must not repeat. The call stores that it was interrupted.
 4. Otherwise the subclass produces a new outcome.
 
-`self.order` is the replay order of the calling code's scope, which is the agent or the function of another step. It
-hands results to that code one at a time, in the order of the log: `stored_result` waits for the turn of a replayed
-result, and `new_result` for that of a result that this host has just stored. `execution.fatal` holds the error with
-which the run must fail, and `fatal.check()` raises it if there is one. `execution.journal` has what the run's step
-records say.
+It uses three objects:
+
+- `self.order` is the replay order of the calling code's scope: the agent, or the function of another step. It hands
+  results to that code one at a time, in the order of the log. `stored_result` waits for the turn of a replayed result,
+  and `new_result` for the turn of a result that this host has just stored.
+- `execution.journal` has what the run's step records say.
+- `execution.fatal` holds the error with which the run must fail. `fatal.check()` raises it if there is one.
 """
 
 import asyncio
@@ -83,7 +85,7 @@ class StepCall(ABC):
             execution.waits.activity.end_step(self.name, of_agent=not self._outer)
             open_steps.end(running)
         # Only an abandoned wait gets here: the agent or the outer step has returned without awaiting it.
-        # The count stops a task that keeps catching the cancel and calling steps.
+        # A task can keep catching the cancel and calling steps. After too many rounds, `count_rejection` freezes it.
         await open_steps.count_rejection()
         raise asyncio.CancelledError
 

@@ -22,7 +22,7 @@ def _base64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-_SCALARS = (  # a class stands before its base
+_SCALARS = (  # the first match wins, so a subclass comes before its base
     Scalar(bytes, _base64, lambda text: base64.b64decode(text, validate=True)),
     Scalar(bytearray, _base64, lambda text: bytearray(base64.b64decode(text, validate=True))),
     Scalar(datetime, datetime.isoformat, lambda text: datetime.fromisoformat(text.replace("Z", "+00:00"))),

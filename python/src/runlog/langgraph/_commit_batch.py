@@ -36,7 +36,7 @@ class Commit:
     """Edits of messages that readers have already."""
     counters: list[CounterUpdate] = field(default_factory=list)
     expects_checkpoint: bool = False
-    """Whether the graph is about to store a checkpoint. The append then waits briefly, so that it can join."""
+    """Whether the graph is about to store a checkpoint. The append then waits briefly, to include it."""
     stored: "asyncio.Task[None]" = field(init=False)
     """The task that makes the append. It is not set for a commit that has joined another one."""
 

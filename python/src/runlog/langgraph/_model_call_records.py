@@ -24,9 +24,9 @@ from ._namespaces import node_names
 from ._state_lineage import GRAPH_STEP
 from ._state_store import StateStore
 
-# The prefix of the step names of all model calls. A model call inside a tool does not get the tool's prefix. For a
-# retry, the server checks whether a step has finished after a failure, and then keeps that failure as handled. A model
-# call must not count as such a step.
+# The prefix of the step names of all model calls, also of those inside a tool. It keeps them apart from other steps.
+# When a failed run is retried, the server takes a step's failure as handled if another step has finished after it. A
+# model call must not have that effect.
 _SCOPE = f"{GRAPH_STEP}:models#1/"
 _NODE_CHARS = 200  # how much of the node path a step name keeps
 _PREVIEW_CHARS = 2001  # one more than the server shows, so that it marks the cut
@@ -134,7 +134,7 @@ def _preview_of(reply: AIMessage) -> JsonObject:
 def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:
     """Returns what the provider has reported, with the names of AG-UI."""
     usage: JsonObject = {**(message.usage_metadata or {})}
-    if usage.get("total_cost") == 0:  # the mark of a reply from LangChain's cache
+    if usage.get("total_cost") == 0:  # the reply is from LangChain's cache, and has used no tokens
         usage = {}
     input, output = usage.get("input_token_details") or {}, usage.get("output_token_details") or {}
     tokens = {

@@ -5,10 +5,9 @@ after different content, it is rejected, and so is each later run of the thread.
 - The messages. A library may have sent a tool's error in another form than the conversation stores.
 - The "setup", which is the system prompt and the tools. A clock or a deploy changes it.
 
-So each reasoning message in the log has two digests in its metadata: SIGNED_AFTER for the messages before it, and
-SIGNED_WITH for the setup. `history_for` builds a prompt, and compares the first (`is_as_signed`). The HTTP transport
-compares the second (`EarlierThinking`), because only the request shows the setup. The JavaScript package computes the
-same digests.
+So each reasoning message in the log has two digests in its metadata. The JavaScript package computes the same ones.
+- SIGNED_AFTER covers the messages before it. `history_for` checks it with `is_as_signed` when it builds a prompt.
+- SIGNED_WITH covers the setup. Only a request shows the setup, so the HTTP transport checks it, with `EarlierThinking`.
 """
 
 import functools

@@ -29,7 +29,7 @@ from ._request_sending import send_async, send_blocking
 
 _DEFAULT_RETRY: Retry = {"attempts": 5, "delay": 0.5}
 
-_AnyTransport: Any = object  # for type checkers: it is a sync and an async transport, of both httpx and httpx2
+_AnyTransport: Any = object  # with a base of the type Any, type checkers accept the class as any kind of transport
 
 
 @deprecated("Use transport_for(run). Behind a shared queue, DurableTransport can give one user the reply of another.")
@@ -75,8 +75,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not parsed:
             return await client.send(request, stream=True)
-        # A poll for a background response of OpenAI is not stored inside another step, or a retry of that step would
-        # replay "in_progress" forever. Only if it finds the response finished is it sent again, as a step.
+        # Inside another step, a poll for an OpenAI background response is first sent without a step. Otherwise a retry
+        # would replay "in_progress" forever. A poll that finds the response finished is repeated below as a step.
         if is_poll_without_step(run, request, parsed):
             response = await client.send(request)
             if not is_finished(parsed, response):

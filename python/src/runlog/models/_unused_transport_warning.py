@@ -18,7 +18,7 @@ class TransportUse:
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        self.has_request = False
+        self.has_request = False  # `_calling_run.py` sets it at a model request
         execution.final_checks.append(self._check)
 
     def _check(self) -> None:

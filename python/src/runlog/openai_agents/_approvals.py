@@ -36,11 +36,11 @@ class Approvals:
     def __init__(self, execution: Execution, agent: Agent[Any], context: Any, steering: SteeringMessages) -> None:
         self._execution, self._agent, self._context, self._steering = execution, agent, context, steering
         self.open_calls: set[str] = set()
-        """After `resume`: the calls that have waited."""
+        """After `resume`: the ids of the tool calls that wait for an approval in the stored state."""
         self.denied: set[str] = set()
-        """The calls that a person has rejected."""
+        """After `resume`: the ids of the tool calls that a person has denied."""
         self.call_id = ""
-        """The transcript's id of one call that has waited. The messages behind that call came after the interrupt."""
+        """After `resume`: the transcript's id of one decided call. `invoke` finds the later messages by it."""
         self._context_changes = ContextChanges(context)
         self._decisions: dict[str, Decision] = {}  # by interrupt id
 
@@ -69,8 +69,8 @@ class Approvals:
     async def resume(self, *, context_lasts: bool) -> RunState[Any] | None:
         """Returns the RunState that this run resumes, with its decisions applied.
 
-        It also restores the user's context object, unless `context_lasts`. Then the context is carried from run to run
-        (`start_with_last_context`), and can already have newer changes.
+        It also restores the user's context object from the stored state. With `context_lasts` it does not: the object
+        is then carried from run to run (`start_with_last_context`), and can already have newer changes.
         """
         turn = await self._execution.singleton(PausedTurns).take_newest(self._agent.name)
         if not turn:
