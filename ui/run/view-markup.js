@@ -7,7 +7,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { decidedList, isDecided } from "../interrupts/resolved-list.js";
 import { statusesInRun } from "../interrupts/call-status.js";
 import { interruptEntries } from "../interrupts/entry.js";
-import { cause } from "./failure-cause.js";
+import { cause } from "./failure-cause-panel.js";
 import { inputAndResult } from "./input-and-result.js";
 import { keyList, showKeys } from "./keyboard-shortcuts.js";
 import { statusSentence } from "./status-line.js";

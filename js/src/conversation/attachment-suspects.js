@@ -2,7 +2,7 @@
 // so each attachment of that prompt is a suspect. This file finds the most likely ones, from the text of the error and
 // from what has worked before.
 /** @import { Json } from "../types.js" */
-/** @import { Call } from "./model-error-classification.js" */
+/** @import { Call } from "./attachment-error-classification.js" */
 /** @import { File } from "./rejected-attachment-detection.js" */
 
 /** @typedef {{ file: File, call: Call }} Suspect an attachment, and a failed call that it may have caused */

@@ -2,7 +2,7 @@
 // have what the messages do not show, such as the errors of model calls.
 import { branchRuns } from "../cluster/agent-conversation-reads.js";
 import { runPath } from "../cluster/api-paths.js";
-import { mayNotReadStepsWarning } from "../cluster/prompt.js";
+import { mayNotReadStepsWarning } from "../cluster/prompt-reads.js";
 import { hasCode } from "../errors.js";
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object-cache.js";

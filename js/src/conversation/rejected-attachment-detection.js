@@ -10,9 +10,9 @@
 // 3. If a prompt without any attachments fails with the same error, they were not the cause, and are sent again at
 //    once.
 import { mostLikelyOf, explainsError, isQuoted } from "./attachment-suspects.js";
-import { matcherOf } from "./attachment-call-matching.js";
+import { matcherOf } from "./prompt-attachment-matching.js";
 /** @import { Json } from "../types.js" */
-/** @import { Call } from "./model-error-classification.js" */
+/** @import { Call } from "./attachment-error-classification.js" */
 /** @import { Suspect } from "./attachment-suspects.js" */
 
 /**

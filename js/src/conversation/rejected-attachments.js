@@ -8,13 +8,13 @@
 import { hasSummary } from "../events.js";
 import { writerOf } from "./earlier-turn-records.js";
 import { AttachmentVerdicts } from "./rejected-attachment-detection.js";
-import { callOf, rejectionStatuses } from "./model-error-classification.js";
+import { callOf, rejectionStatuses } from "./attachment-error-classification.js";
 import { attachmentsOf } from "./attachment-parts.js";
 import { attachmentNameOf } from "./prompt-attachment-hashes.js";
 /** @import { Json, Steps } from "../types.js" */
 /** @import { EarlierRecords } from "./earlier-turn-records.js" */
 /** @import { EarlierRun, File } from "./rejected-attachment-detection.js" */
-/** @import { Call } from "./model-error-classification.js" */
+/** @import { Call } from "./attachment-error-classification.js" */
 
 /** The index of a message that the conversation lacks. */
 const notFound = -1;

@@ -5,7 +5,7 @@ import { isBoundToRequests } from "../platform/edge-runtime.js";
 import { warnOnce } from "../warnings.js";
 import { CancelWatch } from "./cancel-watch.js";
 import { cancelledError } from "./held-run-errors.js";
-import { TestClockWatch } from "./test-clock.js";
+import { TestClockWatch } from "./test-clock-watch.js";
 /** @import { HeldRun, Nodes, Timer } from "../types.js" */
 
 /**

@@ -17,7 +17,7 @@ import { responses } from "./openai-responses.js";
 import { isAsSigned } from "./signed-thinking.js";
 import { registerThinking } from "./stale-thinking.js";
 import { hasThinking, withoutThinking } from "./thinking-blocks.js";
-/** @import { PromptQuery } from "../cluster/prompt.js" */
+/** @import { PromptQuery } from "../cluster/prompt-reads.js" */
 /** @import { Json, Steps } from "../types.js" */
 
 /** The range of `maxChars` that a node accepts. */

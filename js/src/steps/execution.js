@@ -12,7 +12,7 @@
 // names.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
-import { readPrompt } from "../cluster/prompt.js";
+import { readPrompt } from "../cluster/prompt-reads.js";
 import { EarlierRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
@@ -343,7 +343,7 @@ export class Steps {
 
   /**
    * Returns the conversation up to the run's user message, in the format of a model provider.
-   * @param {import("../cluster/prompt.js").PromptQuery} query
+   * @param {import("../cluster/prompt-reads.js").PromptQuery} query
    * @param {Json[]} conversation the same conversation as AG-UI messages
    */
   prompt(query, conversation) {

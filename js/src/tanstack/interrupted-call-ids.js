@@ -2,7 +2,7 @@
 // on the call by the id that the model has sent. But models can reuse an id, and the transcript then renames the newer
 // call. This file translates between the two.
 import { findCall, openCallIds } from "../conversation/tool-call-ids.js";
-import { idInChatOf } from "./approved-call-handover.js";
+import { idInChatOf } from "./approved-call-enforcement.js";
 /** @import { History } from "../types.js" */
 
 /**

@@ -11,7 +11,7 @@ import { rejectMistakes } from "../options/option-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { idInChatOf, approvalTracker, withCallAsShown } from "./approved-call-handover.js";
+import { idInChatOf, approvalTracker, withCallAsShown } from "./approved-call-enforcement.js";
 import { interruptedCalls, takenCallIds, withIdsInChat, withIdsOfBranch } from "./interrupted-call-ids.js";
 import { InvokeState } from "./invoke-state.js";
 import { withWaitingCallsClosed } from "./older-turn-interrupts.js";

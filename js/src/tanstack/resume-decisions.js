@@ -6,7 +6,7 @@
 // A decision "closes" an interrupt if it denies or cancels it. An interrupt is "settled" if its tool call has a result.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
-import { checkGivenCall, idInChatOf } from "./approved-call-handover.js";
+import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
 /** @import { History, Json, Steps } from "../types.js" */
 
 /**

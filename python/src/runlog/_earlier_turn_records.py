@@ -14,7 +14,7 @@ from ._api_types import JsonObject
 from ._cluster._api_paths import run_path
 from ._cluster._conversation_cache import BoundedCache
 from ._cluster._nodes import Nodes
-from ._cluster._prompt import MAY_NOT_READ_STEPS
+from ._cluster._prompt_reads import MAY_NOT_READ_STEPS
 from ._cluster._step_record_reads import record_content
 from ._errors import RunlogError
 from ._steps._execution import Execution

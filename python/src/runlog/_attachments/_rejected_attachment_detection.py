@@ -28,8 +28,8 @@ from typing import NamedTuple
 
 from .._api_types import JsonObject
 from ._attachment_rejection_state import Attachment, Rejection
-from ._model_error_classification import ModelCall
-from ._name_matching import NameMatcher
+from ._attachment_error_classification import ModelCall
+from ._prompt_attachment_matching import NameMatcher
 from ._runs_with_rejection_evidence import EarlierRun
 
 _MAX_UNLIKELY_FAILURES = 3

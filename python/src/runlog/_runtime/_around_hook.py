@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from .._cluster._nodes import logger
 from .._lease._held_run import HeldRun
 from .._step import Attempt
-from ._agent_tasks import cancel_count
+from ._task_factory import cancel_count
 from ._exit_guard import is_accident
 
 T = TypeVar("T")

@@ -18,7 +18,7 @@ from .._cluster._nodes import logger
 from .._errors import RunlogError
 from .._lease._held_run import HeldRun
 from .._step import Attempt
-from ._agent_tasks import freeze, this_task
+from ._task_factory import freeze, this_task
 from ._exit_guard import disown
 
 WARNING_TIME = 10.0

@@ -12,7 +12,7 @@ from .._api_types import JsonObject
 from .._lease._drain_gate import DrainGate
 from .._lease._held_run import HeldRun
 from .._records._event_loop_turns import let_code_run
-from .._runtime._asyncio_timeouts import has_timeout, hides_timers
+from .._runtime._asyncio_timeout_detection import has_timeout, hides_timers
 from .._warnings import warn_once
 from ._step_activity import StepActivity
 from ._wait import OpenWaits, Wait, conditions_of

@@ -17,7 +17,7 @@ from typing import Any
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import step_record
-from .._runtime._agent_tasks import cancel_again
+from .._runtime._task_factory import cancel_again
 from .._runtime._lost_race_detection import race_of_caller
 from ._execution import Execution
 from ._race_inboxes import OpenInbox

@@ -11,7 +11,7 @@ import asyncio
 from collections.abc import Awaitable, Sequence
 from typing import Any
 
-from .._runtime._agent_tasks import cancel_again, this_task
+from .._runtime._task_factory import cancel_again, this_task
 from .._runtime._deferred_cancels import catch_cancel
 from .._runtime._lost_race_detection import unwatch
 from ._execution import Execution

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from .._runtime._agent_tasks import this_task
+from .._runtime._task_factory import this_task
 
 Racer = asyncio.Future[Any]
 """The task or future of one branch of a race."""

@@ -29,7 +29,7 @@ from .._events import step_record
 from .._records._failures import error_of, failed_result
 from .._records._replay_order import ReplayOrder
 from .._records._steps_of_earlier_resumes import EarlierStep, value_of
-from .._runtime._agent_tasks import this_task
+from .._runtime._task_factory import this_task
 from ._execution import Execution
 from ._race_inboxes import racers_around
 from ._wait import Abandoned

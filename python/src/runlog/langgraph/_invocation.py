@@ -33,7 +33,7 @@ from ._pending_resume_values import unused_decisions
 from ._private_api import allowed_classes, streaming_handler
 from ._rejected_attachments import RejectedAttachments
 from ._reopened_interrupts import ReopenedInterrupts
-from ._replies_outside_state import UnsavedReplies
+from ._unsaved_replies import UnsavedReplies
 from ._runtime_context import RuntimeContexts
 from ._stale_decisions import check_decisions
 from ._state_store import StateStore

@@ -32,8 +32,8 @@ from ._message_events import MessageEvents, ReaderUpdate
 from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
 from ._namespaces import graph_of, node_namespace
 from ._private_api import ERROR, INTERRUPT
-from ._replies_outside_state import UnsavedReplies
-from ._streamed_replies import StreamedReplies, StreamedReply
+from ._unsaved_replies import UnsavedReplies
+from ._provisional_replies import StreamedReplies, StreamedReply
 from ._subgraph_visibility import Subgraphs
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")

@@ -21,7 +21,7 @@ from ._checkpointer import Saver
 from ._graph_input import is_same_call_id, missing_results
 from ._namespaces import OUTERMOST
 from ._reopened_interrupts import ReopenedInterrupts
-from ._started_tool_call import StartedCall
+from ._tool_rerun_rules import StartedCall
 from ._state_store import StateStore
 
 

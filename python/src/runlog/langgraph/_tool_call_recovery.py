@@ -19,7 +19,7 @@ from ._message_lookup import field_of, messages_in, results_in
 from ._messages_to_ag_ui import text_of
 from ._rolled_back_tool_results import overwrite, result_of
 from ._runtime_context import RuntimeContexts
-from ._started_tool_call import StartedCall
+from ._tool_rerun_rules import StartedCall
 
 
 class EarlierCalls:

@@ -20,7 +20,7 @@ from ._decision_consent import Decisions
 from ._message_lookup import call_ids_in, field_of, messages_in
 from ._private_api import ERROR
 from ._record_format import StoredValue
-from ._started_tool_call import StartedCall
+from ._tool_rerun_rules import StartedCall
 from ._state_rollback_history import Change
 
 # The fields of a step record that are left out of `StartedCall.records`. They concern the graph's state or the run that

@@ -33,7 +33,7 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.pregel import Pregel
 
 from .._option_names import with_checked_options
-from .._runtime._agent_tasks import current_run
+from .._runtime._task_factory import current_run
 from .._runtime._threads import in_thread
 from .._warnings import warn_once
 from ._checkpointer import Saver

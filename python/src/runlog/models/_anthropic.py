@@ -1,14 +1,14 @@
 """Reads requests and replies of Anthropic's Messages API. `ApiFormat` describes the methods.
 
 A reply is a list of content blocks. In a stream, each block has a start event, many deltas and a stop event. For the
-step record, these become one "merged block" (see `_anthropic_stream.py`). Other events are stored as they are.
+step record, these become one "merged block" (see `_anthropic_block_merging.py`). Other events are stored as they are.
 """
 
 from collections.abc import Iterator
 
 from .._api_types import JsonObject
 from .._events import to_text
-from ._anthropic_stream import add_delta, finished_block, generate_events, new_merged_block
+from ._anthropic_block_merging import add_delta, finished_block, generate_events, new_merged_block
 from ._anthropic_tools_and_sources import extras_in, is_built_in_tool_call
 from ._api_format import (
     ApiFormat,

@@ -10,7 +10,7 @@ from typing import Any, Literal, get_args
 
 from .._api_types import JsonObject
 from .._attachments._prompt_attachment_hashes import files_in
-from .._cluster._prompt import read_prompt
+from .._cluster._prompt_reads import read_prompt
 from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution

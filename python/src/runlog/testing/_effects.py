@@ -6,7 +6,7 @@ as one effect, as they would in a real service. A "line" is the user's source lo
 
 from typing import NamedTuple, Protocol
 
-from .._runtime._agent_tasks import current_run
+from .._runtime._task_factory import current_run
 from .._runtime._thread_origins import context_of_caller
 from .._step import current_attempt
 from ._call_site import line_of_caller

@@ -1,7 +1,7 @@
 // The step record of a model call lists the attachments of its prompt by name (see prompt-attachment-hashes.js). This
 // file matches those names with the files of the conversation, to tell which call has sent which file.
 import { maxNames } from "./prompt-attachment-hashes.js";
-/** @import { Call } from "./model-error-classification.js" */
+/** @import { Call } from "./attachment-error-classification.js" */
 /** @import { File } from "./rejected-attachment-detection.js" */
 
 /**

@@ -7,7 +7,7 @@ If the conversation has the attachments [a, b] and a call names [a, x], then x s
 """
 
 from ._attachment_rejection_state import Attachment
-from ._model_error_classification import MAX_NAMES, ModelCall
+from ._attachment_error_classification import MAX_NAMES, ModelCall
 
 
 class NameMatcher:

@@ -9,7 +9,7 @@ asyncio has no public list of its timers, so this reads private attributes. It f
 from typing import Any
 
 from .._lease._held_run import HeldRun
-from ._agent_tasks import TaskCancel, current_run
+from ._task_factory import TaskCancel, current_run
 
 # The names of the timer callbacks that implement timeouts.
 _CALLBACKS = (
