@@ -20,10 +20,10 @@ from ._run import Agent, Run, run_of_agent
 from ._run_end_delay import delay_end
 from ._run_ending import build_completion, finish_steps, store_failure
 from ._run_startup import start_up
-from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
 from ._runtime._deferred_cancels import uninterrupted
 from ._runtime._exit_guard import contain_exits
+from ._runtime._task_factory import current_run, watch_tasks, working_runs
 from ._runtime._thread_origins import watch_threads
 from ._steps._wait_scheduler import Waits
 from ._stopped_run_cleanup import leave_stopped_run

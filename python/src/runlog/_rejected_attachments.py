@@ -10,8 +10,8 @@ The package `_attachments` has the details.
 """
 
 from ._api_types import JsonObject
-from ._attachments._attachment_rejection_state import Attachment
 from ._attachments._attachment_error_classification import MAX_NAMES, model_calls_of_run
+from ._attachments._attachment_rejection_state import Attachment
 from ._attachments._placeholders import RejectedMessages
 from ._attachments._prompt_attachment_hashes import attachment_name, attachments_of, files_in
 from ._attachments._rejected_attachment_detection import Verdicts

@@ -6,8 +6,8 @@ attachment of the conversation has. Unknown names are paired, from the end, with
 If the conversation has the attachments [a, b] and a call names [a, x], then x stands for b.
 """
 
-from ._attachment_rejection_state import Attachment
 from ._attachment_error_classification import MAX_NAMES, ModelCall
+from ._attachment_rejection_state import Attachment
 
 
 class NameMatcher:

@@ -27,8 +27,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from .._api_types import JsonObject
-from ._attachment_rejection_state import Attachment, Rejection
 from ._attachment_error_classification import ModelCall
+from ._attachment_rejection_state import Attachment, Rejection
 from ._prompt_attachment_matching import NameMatcher
 from ._runs_with_rejection_evidence import EarlierRun
 

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from .._api_types import JsonObject
 from .._earlier_turn_records import EarlierRecords, run_of_message
 from .._events import has_summary
-from ._attachment_rejection_state import Attachment
 from ._attachment_error_classification import ModelCall, model_calls_of_run
+from ._attachment_rejection_state import Attachment
 
 _UNKNOWN_INDEX = -1  # the `last_index` of a run that has no message in the conversation
 

@@ -12,8 +12,8 @@ from typing import Any, TypeVar
 from .._cluster._nodes import logger
 from .._lease._held_run import HeldRun
 from .._step import Attempt
-from ._task_factory import cancel_count
 from ._exit_guard import is_accident
+from ._task_factory import cancel_count
 
 T = TypeVar("T")
 

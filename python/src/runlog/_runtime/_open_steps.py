@@ -18,8 +18,8 @@ from .._cluster._nodes import logger
 from .._errors import RunlogError
 from .._lease._held_run import HeldRun
 from .._step import Attempt
-from ._task_factory import freeze, this_task
 from ._exit_guard import disown
+from ._task_factory import freeze, this_task
 
 WARNING_TIME = 10.0
 """After so many seconds, the host logs which steps keep a run open whose agent has ended."""

@@ -15,9 +15,9 @@ from typing import Any, TypeVar
 
 from .._lease._held_run import HeldRun
 from .._step import current_attempt
-from ._task_factory import current_run
 from ._around_hook import hooked_in_thread
 from ._job_pools import submit_job
+from ._task_factory import current_run
 
 T = TypeVar("T")
 

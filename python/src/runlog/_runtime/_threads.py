@@ -14,8 +14,8 @@ from typing import Any, TypeVar
 from .._errors import Exited
 from .._step import current_attempt
 from .._warnings import warn_once
-from ._task_factory import current_run
 from ._around_hook import hooked_in_thread
+from ._task_factory import current_run
 from ._thread_origins import context_of_caller
 from ._worker_threads import idle_thread
 

@@ -15,11 +15,11 @@ from .._lease._held_run import HeldRun
 from .._records._event_loop_turns import let_code_run
 from .._records._failures import timeout_error
 from .._step import Attempt, Step
-from ._task_factory import cancel_count
 from ._around_hook import hooked_in_task
 from ._deferred_cancels import catch_cancel
 from ._exit_guard import contain_exits
 from ._open_steps import OpenSteps
+from ._task_factory import cancel_count
 from ._threads import in_thread
 
 T = TypeVar("T")

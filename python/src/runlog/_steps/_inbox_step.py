@@ -17,8 +17,8 @@ from typing import Any
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import step_record
-from .._runtime._task_factory import cancel_again
 from .._runtime._lost_race_detection import race_of_caller
+from .._runtime._task_factory import cancel_again
 from ._execution import Execution
 from ._race_inboxes import OpenInbox
 from ._wait import Abandoned, Wait, warn_of_held_message

@@ -11,9 +11,9 @@ import asyncio
 from collections.abc import Awaitable, Sequence
 from typing import Any
 
-from .._runtime._task_factory import cancel_again, this_task
 from .._runtime._deferred_cancels import catch_cancel
 from .._runtime._lost_race_detection import unwatch
+from .._runtime._task_factory import cancel_again, this_task
 from ._execution import Execution
 from ._race_inboxes import OpenInbox, Racer, racers_around
 from ._race_records import StoredWinner, WinnerStep, store_losses

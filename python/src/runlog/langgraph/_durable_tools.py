@@ -25,8 +25,8 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from .._api_types import JsonObject
 from .._records._failures import has_failed_a_step
-from .._runtime._task_factory import this_task
 from .._runtime._determinism_warnings import check_pause
+from .._runtime._task_factory import this_task
 from .._steps._scope import Framework, current_framework, escape
 from .._tool_call_ids import logged_id
 from ._callback_handler_group import handlers_in

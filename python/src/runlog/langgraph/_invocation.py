@@ -33,7 +33,6 @@ from ._pending_resume_values import unused_decisions
 from ._private_api import allowed_classes, streaming_handler
 from ._rejected_attachments import RejectedAttachments
 from ._reopened_interrupts import ReopenedInterrupts
-from ._unsaved_replies import UnsavedReplies
 from ._runtime_context import RuntimeContexts
 from ._stale_decisions import check_decisions
 from ._state_store import StateStore
@@ -41,6 +40,7 @@ from ._steering import SteeringMessages
 from ._subgraph_visibility import Subgraphs
 from ._tool_call_recovery import EarlierCalls
 from ._turn_input import TurnInput, has_messages, state_at
+from ._unsaved_replies import UnsavedReplies
 from ._untracked_middleware_state import LimitCounters
 
 _ALL_TASKS = ""  # as a task id, it tells the drain handler that all graph nodes have ended

@@ -32,9 +32,9 @@ from ._message_events import MessageEvents, ReaderUpdate
 from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
 from ._namespaces import graph_of, node_namespace
 from ._private_api import ERROR, INTERRUPT
-from ._unsaved_replies import UnsavedReplies
 from ._provisional_replies import StreamedReplies, StreamedReply
 from ._subgraph_visibility import Subgraphs
+from ._unsaved_replies import UnsavedReplies
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
 _NO_CHANNEL = ""  # stands for the channel of a message that no node has written yet

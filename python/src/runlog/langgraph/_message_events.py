@@ -27,9 +27,9 @@ from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, MessageTracker, WrittenMessage
 from ._messages_to_ag_ui import text_of, visible_form
-from ._unsaved_replies import UnsavedReplies
 from ._provisional_replies import StreamedReply, new_reply_message
 from ._subgraph_visibility import Subgraphs
+from ._unsaved_replies import UnsavedReplies
 from ._worker_messages import WORKER_METADATA
 
 

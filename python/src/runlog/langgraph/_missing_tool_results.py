@@ -21,8 +21,8 @@ from ._checkpointer import Saver
 from ._graph_input import is_same_call_id, missing_results
 from ._namespaces import OUTERMOST
 from ._reopened_interrupts import ReopenedInterrupts
-from ._tool_rerun_rules import StartedCall
 from ._state_store import StateStore
+from ._tool_rerun_rules import StartedCall
 
 
 async def publish_missing_results(saver: Saver, results: list[ToolMessage]) -> None:

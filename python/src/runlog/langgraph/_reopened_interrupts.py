@@ -22,8 +22,8 @@ from ._live_events import LiveEvents
 from ._message_saving_before_rollback import save_messages_since
 from ._record_format import Operation
 from ._republish_sibling_messages import publish_sibling_messages
-from ._tool_rerun_rules import StartedCall
 from ._tool_calls_since_interrupt import StartedCalls
+from ._tool_rerun_rules import StartedCall
 
 
 class ReopenedInterrupts:

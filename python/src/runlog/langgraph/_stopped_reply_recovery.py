@@ -17,8 +17,8 @@ from .._cluster._run_reads import find_run, read_events_without_records
 from .._events import WITHDRAWN
 from .._steps._execution import Execution
 from ._graph_input import is_same_reply, writing_run_of
-from ._unsaved_replies import is_unsaved_reply
 from ._state_store import StateStore
+from ._unsaved_replies import is_unsaved_reply
 from ._worker_messages import is_from_worker
 
 

@@ -20,8 +20,8 @@ from ._decision_consent import Decisions
 from ._message_lookup import call_ids_in, field_of, messages_in
 from ._private_api import ERROR
 from ._record_format import StoredValue
-from ._tool_rerun_rules import StartedCall
 from ._state_rollback_history import Change
+from ._tool_rerun_rules import StartedCall
 
 # The fields of a step record that are left out of `StartedCall.records`. They concern the graph's state or the run that
 # has stored the record, and not the attempt itself.

@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 from .._errors import RunlogError
 from .._lease._held_run import HeldRun
 from .._run import Run, run_of_agent
-from .._runtime._task_factory import working_runs
 from .._runtime._open_steps import bound_to
+from .._runtime._task_factory import working_runs
 from .._runtime._thread_origins import context_of_caller
 from .._runtime._threads import running_loop, wait_in
 from .._step import current_attempt
