@@ -47,7 +47,7 @@ class ToolInterrupts:
             resume_values.append(self._decisions[hashed_key])
         # Each call numbers its subgraphs from a hash of its key, so that parallel calls never share a subgraph's state.
         first_subgraph = int(hashed_key[:12], 16)
-        # `isolate_call_counters` replaces LangGraph's counters of interrupts and subgraphs in the config, for this call only.
+        # This replaces LangGraph's counters of interrupts and subgraphs in the config, for this call only.
         next_interrupt = isolate_call_counters(
             call.request.runtime.config, resume_values, first_subgraph=first_subgraph
         )

@@ -8,7 +8,7 @@ Its end event gets a mark in its metadata. A *real* reply is a text without that
 - If the graph ends without a real reply, it stays.
 
 The text of a graph node that returns nothing counts as a real reply. If the run stops in the middle of a graph node,
-`_streamed_replies` decides which of its texts stays.
+`_provisional_replies` decides which of its texts stays.
 
 In this file, a *text* is an assistant message with content. `writing_run_of(message, run_ids)` is true if one of these
 runs has written the message.
