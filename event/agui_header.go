@@ -27,7 +27,7 @@ func parseHeader(raw []byte) (Header, []byte, error) {
 		return h, raw, nil
 	}
 	s.event(h.Type, list)
-	// Apply the edits, and parse the corrected event. An event that has reached the limit of edits stays as it is.
+	// Apply the edits, and parse the corrected event. An event that has reached maxEdits stays as it is: further errors are flaws.
 	if len(s.edits) > 0 && len(s.edits) < maxEdits {
 		if size := s.size(); size > h.Type.maxBytes() {
 			return Header{}, nil, tooLong(size)
@@ -54,9 +54,9 @@ func (s *validator) typeAt(v byteRange) (t Type, named bool) {
 	return TypeOf(name), name != ""
 }
 
-// event checks an event's fields and finds those that the header needs.
+// event validates an event's fields, queues the edits that correct them, and stores the positions of the values that the header needs.
 func (s *validator) event(t Type, list []objectField) {
-	s.entries += len(list)
+	s.entries += len(list) // the published client fails at more than maxClientEntries fields and elements in one event
 	attributes := schemas[t]
 	for i := range attributes {
 		attr := &attributes[i]
@@ -77,7 +77,7 @@ func (s *validator) fill(h *Header) {
 	h.Flaw = s.flaw
 	h.ID = s.id(headerID)
 	h.MessageID = s.id(headerMessageID)
-	h.Lane = s.id(headerSubagent)
+	h.Lane = s.id(headerSubagent) // the subagent that has sent the event, or "" for the agent itself
 	h.RunID, h.ThreadID, h.ParentRunID = RunID(s.id(headerRunID)), ThreadID(s.id(headerThreadID)), RunID(s.id(headerParentRunID))
 	// Named: a TOOL_CALL_CHUNK has a toolCallName. The first test skips a value that is absent or has only its two quotes.
 	h.Named = s.headerValues[headerNamed].to-s.headerValues[headerNamed].from > 2 && s.id(headerNamed) != ""

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Joined converts events for a client that joined a run after its start.
+// Joined repairs the events for a client that has connected to a run after its start. Such a client "joins" the run.
 //
 // The published AG-UI client stops at the first event that breaks its rules: a RUN_STARTED without ids, the end of a
 // step that did not start, RUN_FINISHED while a subagent is open. Agents send such events, and runs keep them as they
@@ -39,11 +39,11 @@ func Join(run event.RunID, thread event.ThreadID, transcript Fold) *Joined {
 // be nothing, or other events before it.
 func (j *Joined) Event(raw []byte) [][]byte { return j.Tell(j.names.Event(raw)) }
 
-// Named does the first half of [Joined.Event]. It returns an event of the run with the ids that the snapshot uses.
+// Named replaces the ids in an event of the run by those that the snapshot uses. [Joined.Event] is Named followed by [Joined.Tell].
+// A caller uses the two separately if it must see the event with its new ids in between.
 func (j *Joined) Named(raw []byte) []byte { return j.names.Event(raw) }
 
-// Tell does the second half of [Joined.Event]. It returns what to send to the client for an event that already has the ids of
-// the snapshot.
+// Tell repairs an event that already has the ids of the snapshot, and returns what to send to the client.
 func (j *Joined) Tell(raw []byte) [][]byte { return j.convert(raw, true) }
 
 // synthesize returns what to send to the client for an event that the run does not have.
@@ -177,8 +177,9 @@ func (v *clientState) correctChunkOwner(f *eventFields, key spanKey, sender stri
 		return
 	}
 	delete(v.reassigned, sender)
-	v.recordOwner(f)
-	if sender != string(f.key(fSubagent)) { // recordOwner has given the chunk to another agent
+	v.recordOwner(f) // this also rewrites the subagentRunId in f, if the message or call belongs to another agent
+	if sender != string(f.key(fSubagent)) {
+		// Keep the id as a piece of JSON, which [Joined.chunk] adds to the sender's later chunks.
 		idField := appendField(nil, "messageId", string(f.get(fMessageID)))
 		idField = appendField(idField, "toolCallId", string(f.get(fToolCallID)))
 		v.reassigned[sender] = string(idField)

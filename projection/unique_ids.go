@@ -36,9 +36,9 @@ type uniqueIDs struct {
 	ended    bool              // it has processed the run's terminal event, so a RUN_STARTED begins the next run
 	thinking thinkingConverter // gives ids to the old THINKING_* events, which have none
 	turn     turnIDs           // the user message and the calls of the current turn
-	level15  bool              // use the older rules on which the steps of old runs depend: see [KindLevel15Transcript]
+	level15  bool              // keep the rules of level 15, without the fallback of callOfResult: see [KindLevel15Transcript]
 
-	used   map[uint64]uint64  // ids in use, hashed: the number of the run that first used them
+	used   map[uint64]uint64  // by hashed id: the run that first used it. Input messages have a second entry: see [hashOfInput]
 	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
 
 	messages       map[string]*messageUse // what ids refer to in the current run, by the producer's id
@@ -181,7 +181,8 @@ func withoutSuffix(id string) string {
 	return id
 }
 
-// recordAsOlder records an id as used before the current run, unless it is already known.
+// recordAsOlder records an id as used before the current run, unless it is already known. In run 1, "before" is the
+// number 0. Such an id counts as used, but a later call can replace its number.
 func (n *uniqueIDs) recordAsOlder(space idSpace, id string) {
 	if h := hashID(space, id); n.used[h] == 0 {
 		put(&n.used, h, n.run-1)
@@ -223,7 +224,7 @@ func (n *uniqueIDs) addMessage(id string, assistant bool) string {
 	return m.uniqueID
 }
 
-// text returns the message to which a text belongs: the run's message with that id, or a new one.
+// text finds or adds the message to which a text belongs: the run's message with that id, or a new one.
 func (n *uniqueIDs) text(id string, assistant bool) *messageUse {
 	if n.messages[id] == nil {
 		n.addMessage(id, assistant)
@@ -313,8 +314,9 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 	n.recordAsOlder(callIDs, uniqueID)
 }
 
-// owner returns the unique id of the message that holds a new tool call. id is the producer's id of the call. The message is the
-// parent that the event names, if that can have calls. Otherwise it is a new message with the call's id, as in AG-UI's client.
+// owner finds or adds the message that holds a new tool call, and returns its unique id. id is the producer's id of the call. The
+// message is the parent that the event names, if that can have calls. Otherwise it is a new message with the call's id, as in
+// AG-UI's client.
 func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 	if parent != "" {
 		if m := n.text(parent, true); m.assistant {
@@ -331,8 +333,8 @@ func (n *uniqueIDs) owner(parent, id, uniqueCallID string) string {
 // maxResultSearch limits the search for a result to correct, if many results have the same id.
 const maxResultSearch = 16
 
-// result returns the unique id for the message of a tool result. id is the producer's message id. If the call already has a
-// result with this message id, the new result corrects it, and gets the same unique id.
+// result finds or adds the message of a tool result, and returns its unique id. id is the producer's message id. If the call already
+// has a result with this message id, the new result corrects it, and gets the same unique id.
 func (n *uniqueIDs) result(id, uniqueCallID string) string {
 	callHash := hashID(callIDs, uniqueCallID)
 	uses := n.reused[idKey{messageIDs, id}]
@@ -349,7 +351,7 @@ func (n *uniqueIDs) result(id, uniqueCallID string) string {
 	return uniqueID
 }
 
-// activity returns the unique id of an activity. An activity continues from run to run.
+// activity finds or adds an activity, and returns its unique id. An activity continues from run to run.
 func (n *uniqueIDs) activity(id string) string {
 	uniqueID, known := n.activities[id]
 	if !known {

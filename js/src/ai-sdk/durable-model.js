@@ -4,7 +4,7 @@
 // The SDK gets texts live, as stream parts. But it starts a tool as soon as it gets the tool call, and a tool must not
 // run for a reply that a crash could still lose. So tool calls are buffered until the step record is stored.
 //
-// `loop` (invoke-state.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
+// `loop` (agent-loop.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
 // of a step's function: it streams the text to the log, and collects the events and the tokens for the step record.
 import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { unlessAborted } from "../platform/timers.js";
@@ -14,7 +14,7 @@ import { ReplyRecorder } from "./reply-recorder.js";
 import { restoreReply } from "./stored-reply-decoding.js";
 import { usageOf, finishAfterError } from "./token-usage.js";
 /** @import { Recorded } from "./reply-recorder.js" */
-/** @import { AgentLoop } from "./invoke-state.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
 
 /**
  * Returns a model whose calls are steps.

@@ -7,7 +7,7 @@ import { durableModel, silentModel } from "./durable-model.js";
 import { durableTool, durableRepair } from "./durable-tools.js";
 import { rejectUnrecordedOptions, checkNoRepeat } from "./invoke-argument-checks.js";
 /** @import { Steps } from "../types.js" */
-/** @import { AgentLoop } from "./invoke-state.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
 /** @import { Steering } from "./steering.js" */
 
 /**

@@ -4,7 +4,7 @@
 import { StepFailed } from "../steps/errors.js";
 import { encode } from "../value-codec.js";
 import { outputMetadata } from "./tool-result-metadata.js";
-/** @import { AgentLoop } from "./invoke-state.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
 
 /**
  * Returns a tool whose calls are steps. A tool of the frontend or of the provider stays as it is.

@@ -33,7 +33,7 @@ import {
 import { withSteps, attachmentReplacer } from "./durable-options.js";
 import { EditedCalls } from "./edited-calls.js";
 import { checkAgent, rejectUnrecordedOptions } from "./invoke-argument-checks.js";
-import { AgentLoop } from "./invoke-state.js";
+import { AgentLoop } from "./agent-loop.js";
 import { Steering } from "./steering.js";
 import { implicitlyDeniedCalls } from "./to-ui-messages.js";
 /** @import { History, Steps } from "../types.js" */

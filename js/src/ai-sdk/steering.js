@@ -39,7 +39,7 @@ export class Steering {
 
   /**
    * @param {RecordContext} run
-   * @param {import("./invoke-state.js").AgentLoop} loop
+   * @param {import("./agent-loop.js").AgentLoop} loop
    * @param {{ steer?: unknown, allowUntrustedInstructions?: boolean }} options
    */
   constructor(run, loop, options) {

@@ -96,7 +96,7 @@ def _index_events(journal: Journal, envelopes: Iterable[EventEnvelope], tail: fl
             journal.started = event
         elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":
             events.wait_offsets.append(offset)
-        elif not event["type"].endswith("_CONTENT"):
+        elif not event["type"].endswith("_CONTENT"):  # no step record refers to a streamed delta
             events.by_offset[offset] = event
         journal.add_events([event], offset)
         _track_open_streams(journal.withdrawals, event)
@@ -144,7 +144,8 @@ def _index_usage_and_stored_keys(journal: Journal, record: JsonObject) -> None:
     """Notes the tokens, instructions and events that earlier hosts have stored, so that this host repeats none."""
     if "usage" in record:
         journal.usage += _tokens_in(record)
-    if "told" in record and "instructions" in record:  # the instructions that a model has got
+    # A `told` record describes what a model call was sent. Only some of them contain the text of the `instructions`.
+    if "told" in record and "instructions" in record:
         journal.instruction_digests.add(str(record.get("digest")))
     if "shown" in record:  # the key of events that were published outside steps
         journal.published_keys.add(str(record["shown"]))
@@ -196,8 +197,9 @@ def _tokens_in(record: JsonObject) -> list[JsonObject]:
     old tool record has the tokens of the tool's agents, and is ignored.
     """
     usage = record.get("usage")
-    is_old_tool = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record and "tookMs" not in record
-    if not isinstance(usage, list) or (is_old_tool and "graph" not in record):
+    is_tool_outcome = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record
+    is_old = "tookMs" not in record and "graph" not in record  # a newer outcome, or that of a graph's tool, has one
+    if not isinstance(usage, list) or (is_tool_outcome and is_old):
         return []
     counts = [entry[-1] if isinstance(entry, list) else entry for entry in usage]
     return [tokens for tokens in counts if isinstance(tokens, dict)]
