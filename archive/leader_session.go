@@ -19,7 +19,7 @@ const checkOwnerEvery = 10
 // to the folder's owner object (bucket_owner.go). Then it runs all background jobs: the backup, packing, maintenance, indexing and
 // audits. It ends when the archive is switched off, or when the owner object has changed.
 //
-// A pack is an object with the events of ended runs, and its tables are further objects that are made from it.
+// A pack is an object with the events of ended runs. Its tables are further objects that are made from it, for SQL queries.
 //
 // "The setting" is the archive's replicated configuration, which an operator sends. Its SetAt is the log index of that command.
 type session struct {
@@ -31,6 +31,7 @@ type session struct {
 	writing contextLock
 
 	// These channels wake background jobs early: requested and leftovers start a round of maintenance, and retryAudit the audit.
+	// The embedded leader has one more, retryRound, which ends the pause after a failed round.
 	requested  chan struct{} // capacity 1: an operator has sent the setting
 	leftovers  chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
 	retryAudit chan struct{} // capacity 1: ends the pause after a failed audit
@@ -97,7 +98,8 @@ func (s *session) stayOwner(ctx context.Context, setAt uint64) {
 	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
 	retry := bucket.Backoff{First: checkOwnerEvery * s.ShipEvery, Most: maxCheckPause * s.ShipEvery}
 	for err := error(nil); ctx.Err() == nil; {
-		// Wait for the next check. Only a rejection by the bucket makes the pause longer than the regular interval.
+		// Wait for the next check. The regular interval is retry.First. retry.After records the last result, and returns the end of
+		// a pause that grows with each failure. That pause is used only if the bucket has rejected the request.
 		applied, next := s.State.Applied(), time.Now().Add(retry.First)
 		if again := retry.After(err); bucket.Refused(err) {
 			next = again

@@ -91,8 +91,8 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	if cfg.Waits != nil {
 		waiting := &waits.API{Waits: cfg.Waits, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds}
-		// A run can take over the stored steps of an earlier, failed run. Its host does not run them again, so it does not request
-		// the child runs that they have deferred. So RenewDeferred creates these children when the host reads those steps.
+		// A run can take over the stored steps of an earlier, failed run. Its host does not run them again, and so does not request
+		// the child runs that they have deferred. Instead, RenewDeferred creates these children when the host reads those steps.
 		all, tails.Continue = append(all, waiting), waiting.RenewDeferred
 	}
 	if cfg.Threads != nil {

@@ -27,7 +27,8 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	if len(parts) < 2 || endsWithResult(parts[len(parts)-1]) {
 		return nil
 	}
-	// There are two sets of rules. weighed selects the newer one.
+	// A run from event.LevelConversations on has newerRules (set by [SummarizedBranch]): files count, too, and long texts are
+	// shortened. An older run counts only characters.
 	cover := coverAsEnvelope
 	if s.newerRules {
 		cover = s.cover
@@ -53,6 +54,7 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 		}
 	}
 	// w measures messages as a prompt in OpenAI's format would have them, but counts the files of any format.
+	// The reason: a summary is written before the agent chooses a format.
 	w := promptSizer{providerWriter: providerWriter(EnvelopeOpenAI), anyFormat: true}
 	fileBytes := func(part []*message) int {
 		// A message without content, or with only a text, has no files.
@@ -69,6 +71,7 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 	keptByChars := countFitting(slices.Backward(parts), limits.KeepChars, sumOfGroups(w.chars))
 	keptByFiles := countFitting(slices.Backward(parts), keptFileBytes, fileBytes)
 	kept := max(1, min(keptByChars, keptByFiles))
+	// The summary can cover the parts before the kept ones, as far as they fit into AboveChars.
 	older := parts[:min(withinLimit, len(parts)-kept)]
 	// The input of the summary must fit into one call of the model. And it must end before the first part that an open run can
 	// still change.
@@ -109,9 +112,11 @@ func endsWithResult(msgs []*message) bool {
 // turn, so each summary makes progress. The last part has the newest user message, or several if one input has brought them.
 func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
 	msgs := s.Transcript.(*transcriptFold).history()
+	// cuts has the indexes of the user messages at which a part can begin.
 	var cuts []int
-	seen := map[string]bool{absentID: true} // a summary can only name the first message with an id
+	seen := map[string]bool{absentID: true} // the keys of the ids so far, and the key for "no id"
 	for i, m := range msgs {
+		// A summary names its end by a message's id. So a cut needs an id, and one that no earlier message has.
 		if m.role == roleUser && !m.isSummary && m.subagent == "" && !seen[keyOf(m.id)] {
 			cuts = append(cuts, i)
 		}
@@ -153,7 +158,7 @@ func fittingChars(w providerMeasure, parts [][]*message, room int) int {
 }
 
 // sumOfGroups returns a function that adds up the sizes of a part's message groups. A group is a message with the results of its
-// tool calls.
+// tool calls. An activity is a group only if it stands for a file or an unknown item of a reply ([activityGroup]).
 func sumOfGroups(size func(messageGroup) int) func(part []*message) int {
 	return func(part []*message) int { return total(groupsWith(part, activityGroup), size) }
 }

@@ -131,7 +131,7 @@ var escaper = strings.NewReplacer("%", "%25", "/", "%2F", "#", "%23")
 
 func escape(name string) string { return escaper.Replace(validText(name)) }
 
-// number returns the name that the next step with a user's name has inside this scope, such as "model#2".
+// number counts one more use of a user's name in this scope, and returns the numbered name for that step, such as "model#2".
 func (s *scope) number(name string) string {
 	name = escape(name)
 	s.mu.Lock()

@@ -64,7 +64,7 @@ func performWait[T any](ctx context.Context, t stepCall, do body) (T, error) {
 		return t.giveUp(ctx)
 	})
 	// errAbandoned means that this goroutine has outlived the agent or the step that has started it. Each of its further waits
-	// also fails at once, so a loop that ignores these errors would spin. The brake ends such a loop.
+	// also fails at once, so a loop that ignores these errors would spin. The scope's brake slows such a loop, and then ends it.
 	if err == errAbandoned {
 		t.outer.brake.apply()
 	}
@@ -88,14 +88,16 @@ func (t stepCall) giveUp(ctx context.Context) (record, error) {
 func (t stepCall) waitsUntil(own event.Time) event.Time {
 	// cutOff is true if an earlier host has begun the wait, and has not ended it.
 	if t.history.cutOff() {
-		// The clocks of hosts differ. With the stamp of the earlier host's clock, stored converts its time to this host's clock.
+		// The clocks of hosts differ. fromRecord converts the time to this host's clock. The record's stamp says how far the
+		// earlier host's clock was from the log's time.
 		return t.outer.execution.clock.fromRecord(t.history.until, t.history.stamp)
 	}
 	return own
 }
 
-// beginWait stores the begin of a wait, unless an earlier host has done so.
+// beginWait stores the wait's start record, begin, with its end time. It does nothing if an earlier host has done so in this run.
 func (t stepCall) beginWait(begin record, until event.Time) error {
+	// Unlike t.history, the journal has only the records of this run, and none of a failed run that this step continues.
 	if t.outer.execution.journal.history(t.name()).cutOff() {
 		return nil
 	}

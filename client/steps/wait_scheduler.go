@@ -113,8 +113,8 @@ func (x *execution) review() waiterAction {
 	if len(steps.parked) == 0 || !steps.onlyWaits() {
 		return action
 	}
-	// The run only waits, so decide whether it stays on this host. A timer within keepFor is a short wait. run.quiet is the time
-	// since the last activity of the steps.
+	// The run only waits, so decide whether it stays on this host. keepFor is the longest wait for which a host keeps a run.
+	// run.quiet is the time since the last activity of the steps.
 	run := describeWaitingRun(x, awaited, hasTimer && untilTimer <= keepFor)
 	if run.quiet < settleFor { // other goroutines may be about to call their steps
 		action.reviewWithin(settleFor - run.quiet)

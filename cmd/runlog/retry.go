@@ -16,6 +16,9 @@ import (
 // retryCmd continues runs that have failed, or are lost because no host took them over in time. A retry is a new run, which keeps
 // the finished steps of the old one. A child is a run that another run, its caller, has created.
 //
+// A retry "keeps" a failure if the log cannot tell whether the agent has handled it: that step stays failed, and does not run
+// again. A forced retry "passes" the later runs of the thread that have done nothing: it continues without their messages.
+//
 // No filter comes from the environment or from a file, so only the command line decides which runs go on.
 type retryCmd struct {
 	Runs []event.RunID `arg:"" optional:"" name:"run" help:"The ids of the runs. Without them, the filters select the runs."`
@@ -29,8 +32,8 @@ type retryCmd struct {
 	Output    string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
-// retryResult is the result of the command for one run. Passed has the later runs of the thread that a forced retry has skipped.
-// Kept has the failed steps that the retry does not run again.
+// retryResult is the result of the command for one run. Passed has the later runs of the thread that a forced retry has passed.
+// Kept has the steps whose failures the retry keeps.
 type retryResult struct {
 	RunID event.RunID `json:"runId"`
 	// Outcome is "retried", "exists" (the run had a retry already), "refused", or "selected" (with --dry-run).
@@ -100,7 +103,8 @@ func (c *retryCmd) query() event.RunQuery {
 // the first retry, so a retry that fails at once is not retried again.
 func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Terminal) ([]event.RunID, error) {
 	var runs []event.Run
-	// continued has the runs whose retry has failed too. Only the last run of such a chain is retried.
+	// continued has the runs whose retry is in these lists, and so is failed or lost, too. Only the last run of such a chain is
+	// retried.
 	continued := map[event.RunID]bool{}
 	for _, status := range []event.Status{event.StatusFailed, event.StatusLost} {
 		q := c.query()

@@ -173,6 +173,7 @@ func (w *Writer) deletedRuns(o *Overlay) {
 			w.del(parentKey(d.parent, s))
 		}
 		w.del(LogKey(KeyOpenRun, s)) // it may have ended and gone within this overlay
+		// d.ended is the run's key in the index of ended runs.
 		if d.ended != nil {
 			w.del(d.ended)
 		}

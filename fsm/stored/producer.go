@@ -18,7 +18,7 @@ const (
 	ProducerRetention event.Time = 24 * 60 * 60 * 1000
 	// maxRemembered is how many of a producer's last appends keep their offsets and body hash.
 	maxRemembered = 32
-	// maxProducerBytes estimates an encoded producer beside its id.
+	// maxProducerBytes estimates an encoded producer without its id, for the size of an overlay.
 	maxProducerBytes = 64 + maxRemembered*16
 )
 

@@ -74,7 +74,9 @@ func responsesVisible(item json.RawMessage) ([]byte, []json.RawMessage) {
 	return nil, nil
 }
 
-// builtInCalls pairs the calls of built-in tools in one prompt with their results.
+// builtInCalls pairs the calls of built-in tools in one prompt with their results. The keys of its maps are the ids by which
+// results refer to calls ([pairField]). An item that is no call, such as a message, has the id "". Both maps always contain "",
+// so such an item never needs a result, and an absent reference never dangles.
 type builtInCalls struct {
 	hasResult map[string]bool // the calls whose result is an item of a reply
 	inPrompt  map[string]bool // the calls that the prompt has so far
@@ -82,7 +84,7 @@ type builtInCalls struct {
 
 // completeResponses gives each call of a built-in tool in the restored replies a result, or removes the call.
 func completeResponses(groups []messageGroup) {
-	calls := builtInCalls{hasResult: map[string]bool{"": true}, inPrompt: map[string]bool{"": true}} // the empty id stands for items that refer to no call
+	calls := builtInCalls{hasResult: map[string]bool{"": true}, inPrompt: map[string]bool{"": true}}
 	for _, reply := range originals(groups) {
 		for _, item := range reply.pieces {
 			if isOutput(item) {
@@ -95,8 +97,9 @@ func completeResponses(groups []messageGroup) {
 	}
 }
 
-// complete adds the results that a reply needs. If an item cannot stay, the reasoning and the ids are removed too, because OpenAI
-// accepts those only together with their neighbours.
+// complete rewrites a reply in place: it removes the items that cannot stay, and adds the results that the others need. OpenAI
+// accepts reasoning and the field "id" only together with the neighbouring items. So if an item cannot stay, the others lose that
+// field. An item that is not valid without it, such as reasoning, is removed.
 func (c builtInCalls) complete(reply *originalReply) {
 	exchanges := map[string]exchange{}
 	for _, e := range reply.builtIn {
@@ -108,10 +111,12 @@ func (c builtInCalls) complete(reply *originalReply) {
 	reply.pieces = nil
 	keptIDs := map[string]bool{} // of the items that stay in the reply
 	for _, item := range items {
+		// id pairs a call with its result, and is usually the call_id. needsID is about the item's own field "id".
 		id, needsID := text(item, pairField(item)), !slices.Contains(optionalID, text(item, "type"))
 		if c.isOrphan(item, id, !isWhole && needsID) {
 			continue
 		}
+		// An item without a call_id is known by its own id.
 		keptIDs[cmp.Or(id, text(item, "id"))] = true
 		if c.needsResult(item) {
 			// If an earlier call in the prompt has the same id, this call takes the id of its exchange instead.

@@ -36,7 +36,7 @@ func Parse(query string) (*Query, error) {
 		return nil, errors.New("must be UTF-8")
 	}
 	q := new(Query)
-	// typed turns typographic quotes into those of a keyboard, so that they also enclose a phrase.
+	// keyboardForm turns typographic quotes into those of a keyboard, so that they also enclose a phrase.
 	for i, part := range strings.Split(strings.Map(keyboardForm, query), `"`) {
 		terms := []string{part}
 		if i%2 == 0 { // outside of quotes
@@ -74,6 +74,7 @@ type Match struct {
 // Find reports whether each word and each phrase of the query is in one of the texts.
 func (q *Query) Find(texts [][]byte) (m Match, ok bool) {
 	var found uint64 // one bit for each term
+	// all is the value of found when each term is found. MaxTerms is also the number of bits.
 	all := uint64(math.MaxUint64) >> (MaxTerms - len(q.terms))
 	for _, text := range texts {
 		q.buf = q.buf[:0]
@@ -91,6 +92,7 @@ func (q *Query) Find(texts [][]byte) (m Match, ok bool) {
 				if at := bytes.Index(q.buf, term); at >= 0 {
 					found |= 1 << i
 					if i == 0 {
+						// q.buf begins with the kept bytes of the part before. A match that begins in them gets the position 0.
 						m = Match{text, from, max(0, at-kept)}
 					}
 				}

@@ -22,8 +22,7 @@ type difference struct{ text, advice string }
 
 // difference returns nil if there is none.
 func (c comparison) difference() *difference {
-	// cutOff has the steps that the crash has cut off. The method interrupts tests for NoRepeat, and is not about a run's
-	// interrupts.
+	// cutOff has the steps that the crash has cut off.
 	if slices.ContainsFunc(c.got.cutOff, c.got.isCutOffForGood) {
 		// The crash has cut off a step with NoRepeat. That step fails, so the runs may differ.
 		return c.afterInterruption()
@@ -34,7 +33,8 @@ func (c comparison) difference() *difference {
 	return c.inEffects()
 }
 
-// afterInterruption looks only at the effects of the steps that were cut off and must not run again.
+// afterInterruption compares the trials after the crash has cut off a step with NoRepeat. It only checks that the effects of
+// that step have not happened more often than in want.
 func (c comparison) afterInterruption() *difference {
 	for _, e := range c.got.effects {
 		// e.during has the steps whose functions ran at the time of the effect.
@@ -81,6 +81,7 @@ func (c comparison) inRun(got, want runReport) string {
 		}
 		return c.but("The result"+path+" is", show(value), show(other))
 	}
+	// parallel says that the messages of a run have no fixed order.
 	if text := c.inTranscript(got.transcript, want.transcript, got.parallel || want.parallel); text != "" {
 		return text
 	}

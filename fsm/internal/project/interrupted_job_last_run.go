@@ -48,8 +48,8 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 		return "", nil
 	}
 	end := newestOfJob(runs, rootOf, rootOf[interrupted])
-	// Unheard means here that the run is still queued. If it names no parent, it is decided only when it leaves the queue which
-	// run it follows. So it may not belong to this job.
+	// Unheard means queued or skipped, and newestOfJob returns no skipped run. A queued run without a parent may not belong to
+	// this job: which run it follows is decided only when it leaves the queue.
 	if end == nil || end.Dispatch.Unheard() && end.Parent == "" {
 		return "", nil
 	}
@@ -67,7 +67,8 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 
 func isRoot(r *stored.Run) bool { return r.Parent == r.ID }
 
-// beginsWithRoot reports whether the oldest run that follows no other run is a root. For a chat, it reads only one run.
+// beginsWithRoot reports whether the thread begins with a root. It looks at the oldest run that names no other run as its parent.
+// For a chat, it reads only one run.
 func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) (found bool, err error) {
 	err = read.EachRun(ctx, s, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
 		// EachRun can also pass runs that do not match the query.
@@ -75,7 +76,7 @@ func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) 
 			return true
 		}
 		found = isRoot(r)
-		// A run that names a parent is not the beginning. Its parent is purged, so the search continues with the next run.
+		// true continues the search. That is needed if the run names another run as its parent: the parent is then purged.
 		return !found && r.Parent != ""
 	})
 	return found, err
@@ -98,6 +99,7 @@ func rootsOf(runs []*state.RunRead) map[event.RunID]event.RunID {
 // newestOfJob returns the last run of a job that was not skipped, or nil. A skipped run has ended without leaving the queue.
 func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root event.RunID) *stored.Run {
 	for _, s := range slices.Backward(inTurnOrder(runs)) {
+		// Unheard: the run is queued, or has never left the queue.
 		if isSkipped := s.Run.Dispatch.Unheard() && s.Run.Ended(); rootOf[s.Run.ID] == root && !isSkipped {
 			return s.Run
 		}

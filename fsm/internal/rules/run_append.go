@@ -48,6 +48,7 @@ func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, e
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
+	// The batch can take the messages of queued runs. takeInbox checks that, and then ends those runs, so it must come last.
 	if refusal, err := takeInbox(tx, r, b.Events); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}

@@ -60,6 +60,7 @@ func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Re
 
 // repeatedResult returns the result for a repeated request that already got an epoch. If another host has acquired the run since
 // then, the result is Fenced, because the run's current epoch belongs to that host.
+// The epoch 0 means that the request has created the run without a lease. Such a request is never fenced.
 func repeatedResult(r *stored.Run, epoch event.Epoch) event.Result {
 	if epoch != 0 && epoch != r.Epoch {
 		return refuse(&event.Fenced{Epoch: epoch, CurrentEpoch: r.Epoch})
@@ -172,6 +173,7 @@ func leaveHost(tx *transaction, r *stored.Run, takeoverMs *int64, change event.C
 	}
 	r.Lease, r.WindowMs = event.LeaseStateReleased, &window
 	tx.announce(change, r)
+	// Update the run's entry in the index of open runs, before its concurrency slot goes to another run.
 	tx.state.OpenRuns.Change(r)
 	return passSlotOn(tx, r)
 }
@@ -206,7 +208,8 @@ func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
 	if stale || err != nil {
 		return refuse(event.ErrStaleVerdict), err
 	}
-	// Since the lessor decided, a pause or keepWaiting has been set. So only the lease expires, and the run stays open.
+	// Since the lessor decided, the run's agent has been paused, or has got the setting keepWaiting, with which its runs wait for a
+	// host without a limit. So only the lease expires, and the run stays open.
 	if keepsWaiting(tx, r) {
 		return lapseLease(tx, &event.LapseLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
 	}
@@ -233,8 +236,8 @@ func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run,
 	return requestStop(tx, r, event.StopNone, withinMs)
 }
 
-// requestStop is requestCancel with a reason. The first request decides. A run that waits has no host to notify, so it ends at once.
-// Otherwise the host has withinMs to end it.
+// requestStop is requestCancel with a reason, which is StopNone for a plain cancel. The first request decides. A run that waits
+// has no host to notify, so it ends at once. Otherwise the host has withinMs to end it.
 func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) (*stored.Run, error) {
 	if r.CancelRequested {
 		return r, nil
@@ -245,8 +248,8 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 	if why != event.StopNone {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Stop = why })
 	}
-	// The run is queued in its thread (Unheard), or is a deferred child that waits for its caller. No host has seen it, so it is
-	// skipped: it never gets its turn. NewestAsker is needed only for that turn.
+	// The run is queued behind another run of its thread (Unheard), or is a deferred child that waits for its caller. No host has
+	// seen it, so it is skipped: it never gets its turn to run. NewestAsker only says which interrupts that turn would cancel.
 	if r.Dispatch.Unheard() || r.Dispatch.OrZero().Await.Caller {
 		d := *r.Dispatch
 		d.Turn, d.NewestAsker = event.TurnSkipped, stored.StreamID{}
@@ -255,6 +258,7 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 		leaseChanged(tx, r, false)
 	}
 	tx.announce(event.ChangeCancelRequested, r)
+	// Wake the requests with which the holder waits for cancels of its runs.
 	tx.touch(state.WatchedHolder(r.Holder))
 	if tx.level >= event.LevelClaims && r.Waits() {
 		if _, err := endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce); err != nil {

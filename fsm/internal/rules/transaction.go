@@ -20,16 +20,17 @@ type transaction struct {
 	changes *stored.Overlay // the active overlay, which takes every change
 	index   uint64
 	now     event.Time  // log time
-	level   event.Level // the roster's level when the entry began; rules that have changed check it
+	level   event.Level // the cluster's feature level when the entry began; rules that have changed check it
 
 	frames map[*event.Event][]byte // the compressed form of the events that the entry has compressed; see [Entry]
 
 	effects xxhash.Digest // a hash of all changes: the next state hash
 
-	// A call is a run's request for a child run. Each call has a thread of its own, whose id names the call here.
 	interruptIndex map[event.ThreadID]interruptsByRun // interrupts of threads from which this entry has deleted runs
-	calls          []event.ThreadID                   // the calls with a new child or changed interrupts: see [callChanged]
-	shrunkCalls    []event.ThreadID                   // the calls that can have lost a run or an interrupt: see [endAbandoned]
+
+	// A call is a run's request for a child run. Each call has a thread of its own, whose id names the call here.
+	calls       []event.ThreadID // the calls with a new child or changed interrupts: see [callChanged]
+	shrunkCalls []event.ThreadID // the calls that can have lost a run or an interrupt: see [endAbandoned]
 
 	// freePosition is for a command that creates several runs. A run's internal id contains the position of its command in the
 	// entry, so each further run takes the next position after the entry's commands.
@@ -46,7 +47,7 @@ func begin(s *state.State, index uint64, lessor bool) *transaction {
 	return &transaction{state: s, changes: s.Active, index: index, level: s.Roster.Load().Level, lessor: lessor}
 }
 
-// effect adds numbers that describe a change to the state hash.
+// effect changes the state hash: it adds numbers that describe a change of the state.
 func (tx *transaction) effect(numbers ...uint64) {
 	var b [8]byte
 	for _, n := range numbers {
@@ -124,5 +125,6 @@ func (tx *transaction) notifyLessor(r *stored.Run, renewed bool) {
 	}
 }
 
-// clock returns the log's time at this entry, together with its distance to the time of day.
+// clock returns the log's time at this entry, together with its distance to the time of day. It serves to convert between the
+// two. For expiry, see [transaction.clocks].
 func (tx *transaction) clock() event.Clock { return state.ClockOf(&tx.changes.Meta) }
