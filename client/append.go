@@ -98,7 +98,7 @@ func batchBody(events []event.Event) []byte {
 }
 
 // findEarlierWrite detects an append that has succeeded although err is a refusal. For example, the first attempt writes the batch
-// at the expected offset 5, but its response is lost. The retry is refused, because the tail is no longer 5. resolve then
+// at the expected offset 5, but its response is lost. The retry is refused, because the tail is no longer 5. This function then
 // reads the events from offset 5. It returns true if they have the bytes and the epoch of the batch.
 func (c *Client) findEarlierWrite(ctx context.Context, b event.Batch, err error) (Appended, bool) {
 	var refusal event.Refusal

@@ -7,6 +7,9 @@ import (
 
 // A host gets work with a claim. The leader picks ready runs for the claim, and proposes a command that gives the host their
 // leases. This file has the request, these commands, and their result.
+//
+// The lessor is the leader's loop that keeps all leases, and picks the runs. A run's takeover window is how long it can be
+// without a live lease before the cluster ends it.
 
 // MaxClaimedRuns is the number of runs that one claim can get.
 const MaxClaimedRuns = 1000
@@ -27,7 +30,8 @@ type Claim struct {
 	// TakeoverMs is the takeover window of runs that have none.
 	TakeoverMs int64
 	// Checked is the index of a log entry at which the host's credential was valid. If no access key has changed since, the
-	// leader may acquire new runs for the waiting claim itself: see [ClaimNewRuns]. With 0, the claim gets only picks.
+	// leader may give a waiting claim the leases of runs in the entry that creates them: see [ClaimNewRuns]. 0 forbids that, so
+	// the claim gets runs only through [ClaimRuns].
 	Checked uint64
 	// Leaves says that the host's process (Instance) takes no more runs. This ends its other claims. It then no longer counts
 	// as a live host, which would keep the cluster from sending the webhook that wakes hosts.
@@ -39,7 +43,7 @@ func (c *Claim) Covers(thread ThreadID, run RunID) bool {
 	return slices.ContainsFunc(c.Reach, func(r Reach) bool { return r.Covers(thread, run) })
 }
 
-// Reach is a set of runs, given by prefixes of their ids and of their threads' ids.
+// Reach is a filter for runs: it selects them by prefixes of their ids and of their threads' ids. An empty prefix matches all.
 type Reach struct {
 	// Threads is the beginning of the ids of their threads, or the whole id if OneThread is set.
 	Threads   string
@@ -57,8 +61,9 @@ func (r Reach) Covers(thread ThreadID, run RunID) bool {
 type Pick struct {
 	Run   RunID
 	Epoch Epoch // before the claim
-	// Company is set if the run's host has died. It is the number of runs on that host that are as likely as this one to have
-	// caused the death, including this one: see [Suspicion.AfterDeath].
+	// Company is the number of suspects for the death of the run's last host: the runs on that host that are as likely as this
+	// one to have caused it, including this one. It is 0 if no host has died, or if the number is not known. See
+	// [Suspicion.AfterDeath].
 	Company int
 }
 
@@ -130,7 +135,7 @@ type Claimed struct {
 	RetryOf    RunID   `json:"retryOf,omitempty"`
 	FirstRunID RunID   `json:"firstRunId,omitempty"`
 	CreatedBy  Creator `json:"createdBy,omitzero"`
-	Job
+	Job                // what the run passes on to its children and retries, such as its priority
 }
 
 // StartRun is the lessor's verdict that the time has come for which a run waits. Apply refuses it (StaleVerdict) if the
@@ -146,8 +151,8 @@ func (StartRun) Kind() Kind { return KindStartRun }
 // Offer is what the lessor must know about a run that claims can get.
 type Offer struct {
 	Thread ThreadID
-	// Order sorts the runs for claims, usually in the order of their creation. But a run that has called children comes directly
-	// after the newest of them. No two runs have the same value. It is 0 if no claim can get the run.
+	// Order is the run's position in the queue for claims. Usually that is the order of creation. But a run that has called
+	// children comes directly after its newest child. No two runs have the same value. It is 0 if no claim can get the run.
 	Order uint64
 	// Since is the time of the run's last change.
 	Since Time

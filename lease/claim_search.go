@@ -19,7 +19,7 @@ import (
 //     an agent.
 
 // search finds the runs of one agent that a claim can get, in the order of their [rank]. It merges the runs of all tenants,
-// with one cursor for each. It opens the cursor of a tenant only when that tenant can be the next.
+// with one cursor for each. A tenant is "open" when it has a cursor. The search opens a tenant only when it can be the next.
 //
 // During a search, runs can be promised to claims, but the trees must not change. A promise only makes a tenant's rank worse.
 // So the rank in the tree is a lower bound: the tenant cannot come earlier.
@@ -30,7 +30,7 @@ type search struct {
 	accepts   func(*offer) bool // a run that it rejects once is not offered again
 
 	tenants  walk    // the tenants within the claim's reach, by rank
-	upcoming *node   // the first tenant that is not open yet
+	upcoming *node   // the tree node of the first tenant that is not open yet. A node's field "of" is its tenant or offer
 	open     cursors // of the open tenants
 
 	// If the agent has no free slot, only borrowers can get a host: runs that may use the slot of a run that waits for them.
@@ -45,8 +45,10 @@ func (rr *readyRuns) search(agent event.AgentName, reach []event.Reach, accepts 
 	if all == nil || rr.settings.Of(agent).Paused {
 		return s
 	}
-	// A reach whose prefix names no tenant can cover the threads of many tenants. These are walked lazily, in the order of
-	// their rank. Any other reach lies within one tenant, whose cursor is opened at once.
+	// The kind of each reach decides how its tenants are found:
+	//   - "acme:chat" names a tenant, whose cursor is opened at once.
+	//   - "" covers all tenants. These are walked lazily, in the order of their rank.
+	//   - "ac" needs both: it covers tenants such as "acme:", and threads without a tenant, such as "action".
 	for i, r := range reach {
 		name := event.Tenant(r.Threads)
 		if name == "" && !r.OneThread {
@@ -60,7 +62,8 @@ func (rr *readyRuns) search(agent event.AgentName, reach []event.Reach, accepts 
 	return s
 }
 
-// first returns the run that the claim gets next, or nil. It returns the same run until that is promised.
+// first advances the search to the run that the claim gets next, and returns it, or nil. It returns the same run until that is
+// promised.
 func (s *search) first() *offer {
 	if s.readyRuns.gate().Free(s.agent) <= 0 {
 		return s.firstBorrower()
@@ -85,7 +88,7 @@ func (s *search) openTenant(t *tenant) {
 	}
 }
 
-// firstOpen returns the first of the open tenants that has a run for the claim, or nil.
+// firstOpen advances and reorders the open cursors, and returns the first one that has a run for the claim, or nil.
 func (s *search) firstOpen() *cursor {
 	for len(s.open) > 0 {
 		c := s.open[0]
@@ -121,12 +124,13 @@ func (s *search) advance(c *cursor) {
 	}
 }
 
-// available reports whether the claim can get the run: no other claim has it, its limit has a slot, and accepts agrees.
+// available reports whether the claim can get the run: no other claim has it, its limit has a slot, and accepts agrees. The run's
+// cohort is the group of ready runs that wait for the same limit.
 func (s *search) available(o *offer) bool {
 	return o.promised == nil && !(o.needsSlot() && s.readyRuns.cohortOf(o).full()) && s.accepts(o)
 }
 
-// fairRank returns the rank of the run's tenant, if this run is the tenant's next one.
+// fairRank returns the rank of the run's tenant, if this run is the tenant's next one. The name of an offer is its thread's id.
 func (s *search) fairRank(o *offer) rank {
 	return s.readyRuns.tenantRank(s.agent, event.Tenant(o.name), o.rank)
 }
@@ -162,6 +166,7 @@ func (s *search) findBorrowers() []*offer {
 		if t == nil {
 			continue
 		}
+		// The thread ids of a caller's descendants begin with its own thread id and "/".
 		c := newCursor(t, within(s.reach, string(lender)+"/"))
 		// Find the first available child in the threads below the lender. Setting head to nil makes advance skip a run.
 		for s.advance(c); c.head != nil && !c.head.run().Child; s.advance(c) {

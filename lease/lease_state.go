@@ -10,6 +10,8 @@ import (
 // leaseItem is the lease of one run or lock, with its deadlines. All times are on the Lessor's clock. "Window" means the
 // takeover window: how long the run can be without a live lease before the cluster ends it. A lock is a named lease without a
 // run. When a deadline has passed, the Lessor proposes a verdict, such as the command to expire the lease.
+//
+// The embedded name has the id of the run or lock, and the flag lock.
 type leaseItem struct {
 	name
 	epoch           event.Epoch
@@ -27,11 +29,11 @@ type leaseItem struct {
 	since      time.Duration // when the epoch began
 	probed     bool          // it has passed its probe in this epoch
 	tenantHost bool          // the host of this epoch serves only the run's tenant: see [hostID]
-	deferred   bool          // [holders.deferExpiry] has already handled it since the last renewal
+	deferred   bool          // [holders.deferExpiry], which lets other suspects expire first, has run since the last renewal
 
 	leaseEnd  time.Duration // valid while the lease is held
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
-	cancelEnd time.Duration // valid while cancel is set
+	cancelEnd time.Duration // valid while cancelRequested is set
 
 	// pending: [Lessor.Due] has returned a verdict, and its result is not known yet. changed: the item has changed since then.
 	pending, changed bool
@@ -102,8 +104,10 @@ func (it *leaseItem) renewable() bool {
 	return it.state == event.LeaseStateHeld || (it.state == event.LeaseStateLapsed && !it.lock)
 }
 
-// renew extends the lease and returns its duration. An expired lease stays expired until the log says
-// otherwise. Until then the takeover window is extended to the time at which the renewed lease would end.
+// renew extends the lease by leaseMs from now, or by its own duration if leaseMs is 0. It returns the duration used.
+//
+// An expired lease stays expired until the log says otherwise. Until then the takeover window is extended to the time at which
+// the renewed lease would end.
 func (it *leaseItem) renew(leaseMs int64, now time.Duration) time.Duration {
 	duration := ms(leaseMs)
 	if leaseMs == 0 {
@@ -139,7 +143,7 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 		return event.KindLapseLock, it.leaseEnd, held
 	case it.cancelRequested && held:
 		return event.KindEnforceCancel, min(it.leaseEnd, it.cancelEnd), true
-	case it.cancelRequested: // no holder can end the run
+	case it.cancelRequested: // no holder can end the run, so the verdict is due at once (time 0)
 		return event.KindEnforceCancel, 0, true
 	// With a window of 0, nobody gets time to take over, so the run ends together with its lease.
 	case held && it.windowMs != nil && *it.windowMs == 0:
@@ -153,7 +157,8 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 	return event.KindExpireRun, it.windowEnd, true
 }
 
-// command returns the verdict as a command, with the epoch and tail that it is based on.
+// command returns the verdict as a command, with the epoch and tail that it is based on. All kinds come from nextVerdict, except
+// FailGivenBack: the Lessor proposes that if hosts have given a run back, and no other host is left for it.
 func (it *leaseItem) command(verdict event.Kind) event.Command {
 	switch verdict {
 	case event.KindLapseLock:

@@ -96,7 +96,7 @@ func resultOf[T any](ctx context.Context, step stepCall, do body) (result T, err
 type work func(context.Context, *Step) (json.RawMessage, error)
 
 // encoded wraps fn so that it returns JSON. If the result cannot be encoded, or no host could decode it, the wrapper returns
-// no error, because fn has had its effect and must not be retried. It records a fault in the Step instead, and the step
+// no error, because fn has had its effect and must not be retried. It records a fault with Step.add instead, and the step
 // then fails with [ErrResultNotStored].
 func encoded[T any](step stepCall, fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {

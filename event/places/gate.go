@@ -8,9 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// An agent's concurrency is the number of its slots, and a run needs a slot to have a host. A caller keeps its slot while it
-// waits for a child. If callers had all slots, their children would never run. This file has the exceptions that prevent that. A
-// [Count] has these facts about each agent:
+// An agent's concurrency is the number of its slots ("places"), and a run needs a slot to have a host. A caller keeps its slot
+// while it waits for a child. If callers had all slots, their children would never run. This file has the exceptions that prevent
+// that. A [Count] has these facts about each agent:
 //   - leaves: the threads that have a run on a host, and no descendant on one. Such a run may be waiting for a child.
 //   - lenders: the leaves with a ready descendant of the same agent. That descendant can borrow the leaf's slot.
 //   - families[thread].readyBelow: how many ready runs of the agent descend from that thread.
@@ -18,14 +18,14 @@ import (
 // A "limit" is another bound, with slots of its own: the [event.Limit] of a run. A run whose lease has expired keeps its slot in
 // the limit for its next host (KeepsLimit).
 
-// Gate decides with the settings of agents which runs get a slot. It is valid until its count changes, and only one goroutine
-// can use it.
+// Gate decides with the settings of agents which runs get a slot. It caches its findings, so it is valid only until its [Count]
+// changes, and only one goroutine can use it.
 type Gate struct {
 	count    *Count
 	settings *event.Agents
-	deadlock []event.AgentName
-	searched bool                     // for a deadlock
-	allWait  map[event.AgentName]bool // says whether all its runs on hosts wait, for the agents that were checked
+	deadlock []event.AgentName        // the cached result of [Gate.Deadlock]
+	searched bool                     // deadlock is valid, even if it is empty
+	allWait  map[event.AgentName]bool // cached by [Gate.Unblocks]: whether all of an agent's runs on hosts can be waiting
 }
 
 // Gate returns the decisions under those settings, which can be nil.
@@ -42,8 +42,9 @@ func (g *Gate) Free(name event.AgentName) int {
 // Admits reports whether a ready run may get a host.
 func (g *Gate) Admits(r Run) bool {
 	free, a := g.Free(r.Agent), g.count.of(r.Agent)
-	// Without a free slot, a run that keeps a slot in a limit may take a slot that a caller lends to its child. That child can
-	// need the same limit, and cannot start while this run keeps that slot.
+	// The run gets a host if its agent has a free slot. There is one exception for a full agent: the run keeps a slot in a limit,
+	// and a caller lends its slot to a child. The child can need that limit, and could then not start before this run has ended.
+	// So this run may take the lent slot.
 	if free > 0 || free == 0 && r.KeepsLimit && len(a.lenders) > 0 {
 		return true
 	}
@@ -63,7 +64,7 @@ func (g *Gate) Admits(r Run) bool {
 
 // Unblocks reports whether a ready run may exceed the concurrency of its agent, to break a deadlock with a limit. This is so if
 // the run keeps a slot in a limit that another run needs, while all runs of its agent on hosts wait. They can all be waiting
-// for that limit.
+// for that limit. Clusters below [event.LevelLifetimes] lack this exception.
 func (g *Gate) Unblocks(r Run) bool {
 	if g.count.Level < event.LevelLifetimes || !r.KeepsLimit || !g.count.waits.blocked(r.Limit.In(r.Thread)) {
 		return false
@@ -91,8 +92,9 @@ func (g *Gate) Lenders(name event.AgentName) []event.ThreadID {
 	return lenders
 }
 
-// Deadlock returns the agents that call each other, and whose slots are all used by runs that wait for a slot of another
-// one. No caller can share its slot with those children. So one of them may exceed the concurrency of its agent.
+// Deadlock returns the agents that block each other. For example, all runs of agent A wait for children of agent B, and all runs
+// of B wait for children of A. A caller lends its slot only within its own agent, so none of these children would get a host.
+// [Gate.Admits] therefore lets such a child exceed the concurrency of its agent.
 func (g *Gate) Deadlock() []event.AgentName {
 	if g.searched {
 		return g.deadlock

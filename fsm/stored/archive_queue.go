@@ -18,7 +18,7 @@ import (
 //
 // A head is the stored state of a run. A pointer says where in a pack an archived run is.
 
-// waitingMark is the key that says whether the index is complete. If not, it has the key of the head at which the scan goes on.
+// waitingMark is the key of the index's progress: whether the index is complete, and at which head the scan goes on.
 var waitingMark = []byte{keyWaiting}
 
 func waitingKey(r *Run) []byte {

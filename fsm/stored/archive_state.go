@@ -60,8 +60,9 @@ func NewArchive() *Archive { return &Archive{KeepLocalMs: event.DefaultKeepLocal
 // Knows reports whether a leader of this cluster has committed the owner token.
 func (a *Archive) Knows(token string) bool { return slices.Contains(a.tokens, token) }
 
-// Claim adds an owner token that the leader is about to write. If there are too many tokens, it forgets the oldest, but never
-// found, the token that is in the bucket now. The write can fail, and the cluster must then still know found as its own.
+// Claim adds an owner token that the leader is about to write, and clears TakeOver. found is the token that is in the bucket now.
+// If there are too many tokens, Claim forgets the oldest one other than found: the write can fail, and the cluster must then
+// still know found as its own.
 func (a *Archive) Claim(token, found string) {
 	a.tokens = append(slices.Clone(a.tokens), token)
 	if len(a.tokens) > maxTokens {

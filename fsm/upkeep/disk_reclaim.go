@@ -34,7 +34,8 @@ type reclaimer struct {
 }
 
 // pendingMark is the key of the "mark", an empty entry in Badger. It exists while much was removed and its space is not free yet.
-// So a node that restarts still knows that it must compact. The key is the bare prefix of filler entries.
+// So a node that restarts still knows that it must compact. The key is only the prefix under which [badgerdb.DB.Compact] writes
+// temporary zeros ("filler").
 var pendingMark = []byte{stored.KeyFiller}
 
 const (

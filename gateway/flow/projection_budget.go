@@ -17,7 +17,7 @@ import (
 // A request does not know the size of its data at first. So it passes through these stages:
 //
 //  1. It takes a slot in running. A slot is the right to use a small amount of memory.
-//  2. If it must read the archive, it moves to a slot in archived: see reservation.detour.
+//  2. If it must read the archive, it moves to a slot in archived: see reservation.moveToArchiveSlot.
 //  3. If the data turns out to be large, the reading code calls [memory.Reserve]. The request waits in a slot of waiting
 //     until the budget Answers has the bytes, and then gives up its slot: see reservation.reserve.
 //  4. When the response is built, only its own size stays reserved, until it is written.
@@ -50,7 +50,8 @@ func responseBudgetBytes(limit int64) int64 {
 	return max(limit/8, 32<<20)
 }
 
-// NewFolds returns the limits. A request waits at most for the given time.
+// NewFolds returns the limits. A request waits at most for the given time. The budget follows from the runtime's memory limit,
+// which SetMemoryLimit(-1) only reads.
 func NewFolds(wait time.Duration) *Folds {
 	return &Folds{
 		running: make(chan struct{}, maxFolds), archived: make(chan struct{}, maxArchivedFolds), waiting: make(chan struct{}, maxWaitingFolds),
@@ -73,8 +74,8 @@ func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte,
 			a.free()
 		}
 	}()
-	// The reading code finds two hooks in its context. It calls detour before it waits for the archive, and reserve for large
-	// data.
+	// The reading code finds two hooks in its context. It calls moveToArchiveSlot before it waits for the archive, and reserve
+	// for large data.
 	b, err := build(memory.WithBudget(remotewait.With(ctx, a.moveToArchiveSlot), a.reserve))
 	if err == nil {
 		err = a.resize(ctx, share{bytes: int64(cap(b))})
@@ -127,7 +128,7 @@ func (a *reservation) moveToArchiveSlot(ctx context.Context) error {
 }
 
 // reserve is called when the request is about to read need.Bytes in total. It waits until the budget has room for them, and
-// then frees the request's slot.
+// then frees the request's slot. need.Remote says that the request can wait for the archive, and so can keep the bytes for long.
 func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -165,6 +166,7 @@ func (a *reservation) resize(ctx context.Context, want share) error {
 	return a.folds.Answers.await(ctx, &a.share, want)
 }
 
+// end gives back the slot when build has returned. The bytes stay reserved.
 func (a *reservation) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -172,4 +174,5 @@ func (a *reservation) end() {
 	a.ended = true
 }
 
+// free gives back the bytes. try always succeeds if a share shrinks.
 func (a *reservation) free() { a.folds.Answers.try(&a.share, share{}) }

@@ -15,7 +15,7 @@ import (
 
 // An AG-UI client can join a run in the middle. It gets a snapshot of the messages and the state, and then the new events.
 // This file builds that snapshot, and converts the later events so that they fit it. The published AG-UI client stops at
-// the first event that breaks its rules, such as the end of a step whose start it has not seen. t.client, which is a
+// the first event that breaks its rules, such as the end of a step whose start it has not seen. t.converter, which is a
 // projection.Joined, adds what is missing and drops what the client cannot accept.
 
 // Connect responds with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
@@ -55,10 +55,10 @@ func (t *tail) awaitFirst(ctx context.Context) error {
 	return err
 }
 
-// prelude returns the events that tell a joining client the run's current state, and moves the cursor to that
-// position. These events have no ids: a client that reconnects before the first event with an id gets a new
-// snapshot. If the run has ended, the cursor is set before its terminal event, because the client needs that
-// event. If the run has no events, the cursor is at its start.
+// prelude builds the snapshot for a joining client, and sets the offset at which the tail goes on (t.sel.from) to that of the
+// snapshot. The snapshot's events have no ids: a client that reconnects before the first event with an id gets a new snapshot.
+// If the run has ended, the offset is that of its terminal event, because the client needs that event. If the run has no events,
+// the offset is 0.
 //
 // Folds.Answer limits the memory for responses that are built from projections. The result counts against that limit until
 // free is called.
@@ -80,7 +80,7 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 		at = *run.TerminalOffset
 	}
 	t.sel.from = at
-	// t.join is the scope that the client wants the snapshot of, such as the whole thread.
+	// t.joinScope is the scope that the client wants the snapshot of, such as the whole thread.
 	events, err := t.stateEvents(ctx, at, *t.joinScope)
 	var frames []byte
 	for _, raw := range events {
@@ -89,8 +89,8 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 	return frames, err
 }
 
-// rejoin is for a client that got a snapshot of the scope t.joined earlier, and reconnects after an event. It builds the
-// snapshot at the client's position only to set up t.client, and sends nothing.
+// rejoin is for a client that got a snapshot of the scope t.rejoinScope earlier, and reconnects after an event. It builds the
+// snapshot at the client's position only to set up t.converter, and sends nothing.
 func (t *tail) rejoin(ctx context.Context) error {
 	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 		_, err := t.stateEvents(ctx, t.sel.from, *t.rejoinScope)
@@ -103,7 +103,7 @@ func (t *tail) rejoin(ctx context.Context) error {
 }
 
 // stateEvents returns the events of a snapshot, which tell a client the messages and the state at an offset. It also sets
-// t.client and t.scope, with which the later events are converted.
+// t.converter and t.scope, with which the later events are converted.
 func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Scope) (events [][]byte, err error) {
 	run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 	if err != nil {
@@ -122,7 +122,7 @@ func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Sco
 		connect = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.known)
 	}
 	t.converter, t.scope = projection.Join(run.RunID, run.ThreadID, transcript), scope
-	// The snapshot's own events pass through t.client, too. Tell returns what to send for each.
+	// The snapshot's own events pass through the converter, too. Tell converts an event that already has the snapshot's ids.
 	for _, e := range connect {
 		events = append(events, t.converter.Tell(e)...)
 	}

@@ -23,7 +23,7 @@ const (
 	stepDone        stepClass = iota // it has finished, or can never run again
 	failureHandled                   // its failure stays, because a later step has built on it
 	lostRace                         // it has lost a race, and does not run again
-	probablyHandled                  // it seems to be handled, or to have lost a race. It runs again only with [event.RetryNote.RetryKept]
+	probablyHandled                  // it seems handled, or to have lost a race. Only the option RetryKept runs it again
 	runAgain                         // it runs again, or goes on
 )
 
@@ -31,13 +31,13 @@ const (
 func (p *scopeProgress) classify(step *stepCall) stepClass {
 	switch {
 	case step.hasFinalFailure():
-		// The step has failed although its function had returned, so it must never run again.
+		// The step's function has returned and had its effect, but its result could not be stored. So it must never run again.
 		return stepDone
 	case slices.Contains(p.causes, step):
 		// Its failure has ended the function that called it.
 		return runAgain
 	case step.inherited, step.hasSucceeded():
-		// An inherited step is a tool that has failed in an earlier attempt of that function.
+		// The step has succeeded, or is inherited: a tool that has already failed in an earlier attempt of the calling function.
 		return stepDone
 	case step.isGivenUp():
 		// The program has stored that the step lost a race, and cannot wait for its outcome any more.
@@ -89,11 +89,12 @@ func (p *scopeProgress) classifyCancelled(step *stepCall) stepClass {
 
 // seemsTimedOut reports whether a sleep has ended while the step was open, and the function has then called another step.
 func (p *scopeProgress) seemsTimedOut(step *stepCall) bool {
-	// A sleep does not time out. Neither does a step that has not begun, or that a retry has made optional.
+	// Only a required step can time out: one that has begun, and that no retry has made optional. A sleep (isWait) cannot.
 	if !step.isRequired || step.isWait {
 		return false
 	}
-	// The rules for retries have grown. ByCause and ByCancel say which of them applied when this retry was created.
+	// The retry's [event.RetryNote] says which rules the cluster had when the retry was created. With the older flag ByCause, only
+	// a sleep that began together with the step counts as its timeout. With the newer flag ByCancel, other sleeps count, too.
 	return p.note.ByCause && p.outlastsOwnTimeout(step) || p.note.ByCancel && p.outlastsAnyTimeout(step)
 }
 

@@ -19,7 +19,7 @@ type Builder struct {
 	failure      *event.AgentFailure
 	returned     string // the result of the agent, as JSON
 	instructions instructionSet
-	omitted      int
+	omitted      int // the number of steps that shrink has removed
 	bytes        int // of all steps; see [step.size]
 }
 
@@ -52,7 +52,7 @@ func New(run event.Run) *Builder {
 //	retry      an attempt has failed, and another one follows
 //	step       the step has its outcome
 //	cancelled  the step is cancelled
-//	told       the instructions that a model got in this step
+//	told       the instructions that a model got in this step. The step's Told is their key in the tree's Told
 //	failure    the exception of the agent itself
 //	returned   the result of the agent
 //
@@ -94,10 +94,10 @@ func (b *Builder) addToStep(r event.Record, f fields) {
 	s := b.named[name]
 	if s == nil && begins {
 		s = b.insert(name, r)
-		// If this run retries a failed run, a step can have an outcome without a "begin". The records below %graph, which
-		// LangGraph's adapter writes, are left out.
 	} else if s == nil && b.run.RetryOf != "" && f.text("step") != "" && !strings.Contains("/"+name, "/%graph") {
-		s = b.insert(name, r) // a wait or an interrupted step that has begun in the failed run
+		// If this run retries a failed run, a step can have an outcome without a "begin": a wait or an interrupted step that has
+		// begun in the failed run. The condition excludes the records below %graph, which LangGraph's adapter writes.
+		s = b.insert(name, r)
 		b.bytes -= s.size()
 		s.begin(r, nil)
 		b.bytes += s.size()
@@ -189,7 +189,7 @@ func (s *step) end(r event.Record, f fields) {
 			s.resultAt = r.Offset - 1
 		} else if value := f["value"]; value != nil {
 			s.setResult(string(value))
-			s.Answer = replyOf(s.Label, value)
+			s.Answer = replyOf(s.Label, value) // the model's reply; nil unless the step is a model call
 		}
 	}
 }
@@ -206,7 +206,7 @@ type Run interface {
 	HasChild(name string) (bool, error)
 }
 
-// Tree returns the tree of the records so far.
+// Tree removes old steps from the builder until it is within its limits, and returns the tree of the remaining steps.
 func (b *Builder) Tree(run Run) (event.StepTree, error) {
 	b.shrink()
 	tree := event.StepTree{Steps: make([]event.Step, len(b.steps)), StepsOmitted: b.omitted, Failure: b.failure, Tail: b.run.Tail}

@@ -75,7 +75,7 @@ func (p *earlyPipeline) sendWrite(w *write) {
 
 // send sends a message, and records how far it goes. The caller holds the lock.
 func (p *earlyPipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	future, err := p.inner.AppendEntries(args, resp) // this can shorten args
+	future, err := p.inner.AppendEntries(args, resp) // this removes entries from args if the message is too large
 	p.broken = err
 	if err != nil || lastIndex(args) < p.next.PrevLogEntry {
 		// After an error, or a message that ends before what was sent already, p.next stays as it is.

@@ -69,7 +69,7 @@ func largePoolLimit() int {
 	return defaultLargeBytes
 }
 
-// entry returns a thread's transcript, which can be empty.
+// entry returns a thread's transcript. If the cache has none, it adds an empty one.
 func (c *transcriptCache) entry(id transcriptKey) *threadTranscript {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,8 +83,8 @@ func (c *transcriptCache) entry(id transcriptKey) *threadTranscript {
 	return t
 }
 
-// acquire returns the locked [transcriptCache.entry]. It returns nil if the wait for the lock can be long. The reader then
-// computes a transcript of its own.
+// acquire returns the locked [transcriptCache.entry]. It returns nil if the holder of the lock waits for the archive or for
+// memory. The reader then computes a transcript of its own.
 func (c *transcriptCache) acquire(id transcriptKey) *threadTranscript {
 	if t := c.entry(id); t.lock.acquire() {
 		return t

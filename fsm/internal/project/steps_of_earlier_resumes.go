@@ -59,7 +59,7 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 // earlierRunsBegin returns the position of the first run that [earlier.Find] needs. needed is false if no run can have
 // acted on an interrupt that was open when the present run started. It reads only interrupts and the heads of runs.
 func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) (first event.Ordinal, needed bool, err error) {
-	if current.Ordinal == 0 {
+	if current.Ordinal == 0 { // the first run of its thread
 		return 0, false, nil
 	}
 	t, err := read.NewThreadSnapshot(s, current.Thread)
@@ -72,11 +72,11 @@ func earlierRunsBegin(ctx context.Context, s *state.State, current *stored.Run) 
 		return 0, false, err
 	}
 	oldestOpen, oldestResumed := oldestInterruptedRuns(interrupts, current)
-	if oldestOpen == current.SID {
+	if oldestOpen == current.SID { // no interrupt can have been open
 		return 0, false, nil
 	}
-	// Go back from the newest run. It is not enough to reach oldestOpen, because its interrupt can repeat an older one. So the
-	// search goes on until it meets a completed run.
+	// Go through all runs of the thread ("" selects no single chain of parents), the newest first. It is not enough to reach
+	// oldestOpen, because its interrupt can repeat an older one. So the search goes on until it meets a completed run.
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		if isOlder(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
 			return false
@@ -101,8 +101,8 @@ func oldestInterruptedRuns(interrupts map[stored.Fingerprint]*stored.Interrupt, 
 		// of which nothing is stored any more. So every run can matter, which the zero id says.
 		case !isOlder(i.AskedBy, current.SID):
 			oldestOpen, oldestResumed = stored.StreamID{}, stored.StreamID{}
-		// The interrupt was closed before the current run, so it does not matter. The exception is Stays: the run with the
-		// decision did not succeed, so its tool can be unfinished.
+		// The interrupt was closed before the current run, so it does not matter. The exception is an interrupt that has stayed
+		// closed although the run that resumed it did not succeed (Stays). Its tool can be unfinished.
 		case i.Status != event.InterruptPending && isOlder(i.Answered, current.SID) && !i.Stays:
 			continue
 		case i.Answered == current.SID && isOlder(i.AskedBy, oldestResumed):
@@ -143,6 +143,7 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRe
 	return log, runs
 }
 
+// earlierRun converts a stored run. The state Lapsed means that the run's last lease has expired, so its host counts as dead.
 func earlierRun(r *stored.Run) *earlier.Run {
 	d := r.Dispatch.OrZero()
 	return &earlier.Run{
@@ -158,6 +159,7 @@ func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record
 		return err
 	}
 	s := l.reads[r]
+	// Wait until the memory budget has room for the records from this offset on.
 	if err := reserve(l.ctx, bytesOf(s, s.Tail-min(from, s.Tail)), s); err != nil {
 		return err
 	}
@@ -166,6 +168,6 @@ func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record
 
 // Transcript implements [earlier.Log].
 func (l *earlierLog) Transcript(r *earlier.Run) (projection.Fold, error) {
-	chain, _ := chainTo(l.all, r.ID, true) // the runs of r's branch, up to r
+	chain, _ := chainTo(l.all, r.ID, true) // true: the runs of r's branch up to r, not only its named parents
 	return l.reader.foldRuns(l.ctx, chain, projection.KindTranscript, r.Tail)
 }

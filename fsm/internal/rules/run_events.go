@@ -17,7 +17,8 @@ import (
 func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Walk, event.Refusal, error) {
 	// The callback cannot return an error. So it leaves a failed read here, which is checked after each event.
 	var damage error
-	// Used says whether the run has had an id before. Reuse lets the run start such an id again, unless it is still open.
+	// Used says whether the run has had an id before. Reuse lets the run start such an id again, unless it is still open. Clusters
+	// below LevelAgentStreams forbid that.
 	w := event.NewWalk(r.Progress(), event.Rules{
 		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= event.LevelAgentStreams,
 		Used: func(h event.IDHash) bool {
@@ -87,11 +88,13 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if err := recordInterrupts(tx, r, first, events); err != nil {
 		return err
 	}
+	// The thread counts the events that list messages with tool calls. Such an event makes each earlier comparison of the
+	// thread's calls with its approvals (a review) outdated.
 	if err := countCallLists(tx, r, events); err != nil {
 		return err
 	}
-	// First update the dispatch. Then, if the run has an event after RUN_STARTED, a host works on it, perhaps without a lease. So
-	// the run's timeout begins.
+	// First update the dispatch: the data that decides which host gets the run. Then, if the run has an event after RUN_STARTED, a
+	// host works on it, perhaps without a lease. So the run's timeout begins.
 	if updateDispatchAfterEvents(tx, r, first, events); r.Tail > 1 {
 		beginTimeout(tx, r)
 	}
@@ -129,6 +132,7 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
 		if r.RetainMs != nil {
 			overlay.Meta.Retention.Own++
 		}
+		// Queue the run for the archive, if there is one, and tell the search index about its end.
 		markUnarchived(tx, r)
 		touchIndex(tx, r)
 		return handleRunEnd(tx, r)
@@ -194,7 +198,7 @@ func handleRunEnd(tx *transaction, r *stored.Run) error {
 		return err
 	}
 	// Unheard says that no agent has seen the run: it has ended in the queue, or was skipped. So it gives no result to a caller.
-	// But its end changes the thread's queue, and with that the inbox of another run.
+	// But its end changes the thread's queue, and another run of the thread can be waiting for a message from that queue.
 	if r.Dispatch.Unheard() {
 		return queueChanged(tx, r.Thread)
 	}

@@ -48,9 +48,9 @@ type Cache struct {
 	// Pending has the interrupts that have no decision yet.
 	Pending PendingInterrupts
 
-	// Only the goroutine that applies entries uses these. Unlike the others, each of their values is complete: it includes the
-	// changes that are not flushed yet. used has the hashes of the message and call ids that a run has used, and usedIDs is
-	// their total number.
+	// Only the goroutine that applies entries uses the remaining fields. Unlike the others, each of their values is complete: it
+	// includes the changes that are not flushed yet. used has the hashes of the message and call ids that a run has used, and
+	// usedIDs is their total number.
 	used      simplelru.LRUCache[stored.StreamID, *stored.HashSet[event.IDHash]]
 	usedIDs   int
 	producers simplelru.LRUCache[stored.StreamID, map[event.ProducerID]*stored.Producer]
