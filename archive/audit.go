@@ -12,8 +12,8 @@ import (
 )
 
 // An audit lists the backup and the packs (objects with the events of ended runs), to find objects that the bucket has lost.
-// It only reads: the backup and the leader's periodic maintenance round repair what it finds. The leader audits during its
-// session, which is the time in which it owns the cluster's folder in the bucket.
+// It changes nothing in the bucket: the backup and the leader's periodic maintenance round repair what it finds. The leader
+// audits during its session, which is the time in which it owns the cluster's folder in the bucket.
 //
 // A request for a listing costs as much money as a write. So the leader pauses after each audit, and the pause grows with the
 // number of listed objects.
@@ -92,7 +92,7 @@ func (l *leader) refreshAudit(ctx context.Context) {
 	}
 }
 
-// audit returns the number of objects that it has listed.
+// audit checks the backup, and marks lost packs as damaged. It returns the number of objects that it has listed.
 func (s *session) audit(ctx context.Context) (listed int, err error) {
 	listed, backupErr := s.backup.Check(ctx)
 	if errors.Is(backupErr, errNotOwner) {

@@ -17,7 +17,7 @@ const (
 	bitThreadID
 	bitParentRunID
 	bitOutcome     // u8: 1 interrupt, 2 cancelled
-	bitNamed       // no field: a chunk has a name
+	bitNamed       // no field: a TOOL_CALL_CHUNK has a toolCallName
 	bitFlaw        // the first error by AG-UI's schemas
 	bitDialogue    // a count and the ids of interrupts, then a count and the decisions (id, u8: 1 if cancelled)
 	bitReview      // uvarint: the thread's version at which the proposing node has checked the decisions. See [Review]

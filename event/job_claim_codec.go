@@ -142,6 +142,7 @@ func appendOrigins(dst []byte, c *ClaimResult) []byte {
 	return w.B
 }
 
+// origins reads the fields of [appendOrigins] into the runs of c, and returns c.
 func (w *wireDecoder) origins(c *ClaimResult) *ClaimResult {
 	for i := range c.Runs {
 		r := &c.Runs[i]

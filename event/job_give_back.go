@@ -34,8 +34,8 @@ func InstanceOf(id string) Instance {
 	return Instance(sum[:])
 }
 
-// Refusers lists the instances that have given a run back, one after the other. It is a string, so that a [Dispatch] can be
-// compared.
+// Refusers lists the instances that have given a run back, the oldest first, with 8 bytes for each. It is a string and no slice,
+// so that a [Dispatch] can be compared with ==.
 type Refusers string
 
 // Has reports whether the instance is in the list.

@@ -166,7 +166,7 @@ type LeaseView struct {
 	// EndedBy is set only in the change by which the cluster ended the run. It is the run's new status: [StatusLost],
 	// [StatusCancelled] or [StatusFailed].
 	EndedBy Status
-	// Offer is set for a run that a claim (a host's request for work) can get, now or later. Otherwise Offer.Order is 0.
+	// Offer describes a run that a claim (a host's request for work) can get, now or later. For any other run, Offer.Order is 0.
 	Offer Offer
 	// Agents is set in a view that is about no run: it has the present settings of all agents. Ended is set, too.
 	Agents *Agents

@@ -42,7 +42,7 @@ const (
 type SearchPage struct {
 	Hits         []Hit  `json:"hits"`
 	ScannedRuns  uint64 `json:"scannedRuns"`      // searched for this page
-	ArchivedRuns uint64 `json:"archivedRuns"`     // skipped for this page, because the archive does not give them
+	ArchivedRuns uint64 `json:"archivedRuns"`     // skipped for this page, because they cannot be read from the archive
 	Cursor       string `json:"cursor,omitempty"` // empty if no runs remain
 }
 
@@ -72,9 +72,9 @@ type Stats struct {
 	Runs         map[Status]uint64 `json:"runs"`
 	Tools        []ToolStats       `json:"tools"`        // most calls first
 	Usage        []ModelUsage      `json:"usage"`        // most tokens first
-	ArchivedRuns uint64            `json:"archivedRuns"` // skipped, because the archive does not give them
+	ArchivedRuns uint64            `json:"archivedRuns"` // skipped, because they cannot be read from the archive
 	Since        Time              `json:"since"`
-	// Complete is false if the time of the request was not enough. Since is then later than requested.
+	// Complete is false if the request has stopped at its limit of time or of archive reads. Since is then later than requested.
 	Complete bool `json:"complete"`
 	// Waits counts those runs with [StatusRunning] that have no host, by what they wait for.
 	Waits map[WaitReason]uint64 `json:"waits,omitempty"`

@@ -14,8 +14,8 @@ import (
 // This file pauses the window while the run has a good reason to wait, for example because its host is alive but busy. For
 // this, it also tracks which hosts are alive, from their claims.
 //
-// A claim is a host's request for runs. Its "reach" says from which threads it accepts runs, and its "instance" is the random id
-// of the host's process. An "offer" is a run that claims can get.
+// A claim is a host's request for runs. Its "holder" is the name that the host gives itself, its "reach" says from which threads
+// it accepts runs, and its "instance" is the random id of the host's process. An "offer" is a run that claims can get.
 
 // Special values of windowPause.until.
 const (
@@ -29,9 +29,9 @@ const (
 // The Lessor checks for a pause only when a run's window reaches its deadline. The run is then parked at the pause. It costs
 // nothing until the pause has been over for the shortest window of the parked runs.
 type windowPause struct {
-	until    time.Duration // the end of the pause
-	parked   map[*leaseItem]struct{}
-	shortest time.Duration // the shortest window of the parked runs
+	until    time.Duration           // the end of the pause
+	parked   map[*leaseItem]struct{} // the Lessor's entries for the runs that wait for the end of the pause
+	shortest time.Duration           // the shortest window of the parked runs
 }
 
 // claimTarget names the runs that a host claims: those of an agent in one thread, or in all threads with a prefix.
@@ -52,15 +52,17 @@ type host struct {
 type presence struct {
 	windowPause
 	reach    event.Reach
-	claims   int           // that are open
-	minUntil time.Duration // earlier claims keep the host alive until then
+	claims   int           // how many of its claims are open. While there is one, until is forever
+	minUntil time.Duration // the claims that have ended keep the host alive until then
 
 	instances map[event.Instance]*presence // of a group: its single hosts
 	left      bool                         // of an instance: it has said that it takes no more runs
-	number    uint64                       // in the order of their first runs, for [Claims.Unclaimed]. 0: it has got no run
+	// number counts the presences in the order in which they have got their first run, from 1. 0: it has got no run. A caller of
+	// [Claims.Unclaimed] sees by a higher number that a new host has begun to work.
+	number uint64
 }
 
-// stays reports whether one of the hosts is alive, and has not left.
+// stays reports whether the group p has an instance that is alive, and has not left.
 func (p *presence) stays(now time.Duration) bool {
 	if p.until > now {
 		for _, instance := range p.instances {
@@ -75,14 +77,14 @@ func (p *presence) stays(now time.Duration) bool {
 // windowPauses has the pauses for live hosts. It also resumes the parked runs of every kind of pause, after its end.
 type windowPauses struct {
 	now     func() time.Duration
-	hosts   map[claimTarget][]*presence
-	holders map[host]*presence        // pauses no window: says which hosts are known and alive
-	ending  map[*windowPause]struct{} // pauses with a known end, or ended ones with parked runs
+	hosts   map[claimTarget][]*presence // the groups. Those of one target differ in Reach.Runs
+	holders map[host]*presence          // pauses no window: says which hosts are known and alive
+	ending  map[*windowPause]struct{}   // what expire checks: pauses with a known end, or ended ones with parked runs
 
 	instances int // the number of instances in all of hosts
 	sweepAt   int // the size at which dead hosts are forgotten
 
-	lastNumber uint64 // of a presence
+	lastNumber uint64 // the highest presence.number so far
 }
 
 // minSweep is how many claim targets are remembered at least. If a dead host is forgotten, windows count from the moment at
@@ -168,6 +170,7 @@ func (ps *windowPauses) leave(p *presence, instance event.Instance) {
 	p.instances[instance].left = true
 }
 
+// presenceOf returns the group of an agent's hosts with the reach r. It adds that group if it is new.
 func (ps *windowPauses) presenceOf(agent event.AgentName, r event.Reach) *presence {
 	target := claimTarget{agent, r.Threads, r.OneThread}
 	for _, p := range ps.hosts[target] {
@@ -202,7 +205,7 @@ func (ps *windowPauses) sweep() {
 	ps.sweepAt = max(minSweep, 2*ps.size())
 }
 
-// ofHosts returns the presence of the host that is alive longest among those that claim the run, or nil.
+// ofHosts returns the group that is alive longest among those that claim the run, or nil.
 func (ps *windowPauses) ofHosts(o *offer) (latest *presence) {
 	for p := range ps.covering(o) {
 		if latest == nil || p.until > latest.until {
@@ -212,7 +215,7 @@ func (ps *windowPauses) ofHosts(o *offer) (latest *presence) {
 	return latest
 }
 
-// covering returns the presences of the hosts that claim the run, also if they are dead.
+// covering returns the groups that claim the run, also if they are dead.
 func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {
 	return func(yield func(*presence) bool) {
 		yieldHosts := func(target claimTarget) bool {
@@ -262,11 +265,12 @@ func (ps *windowPauses) unserved() func(*offer) bool {
 	}
 }
 
-// coverAll reports whether all of these runs are claimed by one host that is alive and has not left.
+// coverAll reports whether a single group claims all of these runs, and has an instance that is alive and has not left.
 func (ps *windowPauses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	for n := range len(runs.Prefix) + 1 {
 		for _, p := range ps.hosts[claimTarget{runs.Agent, runs.Prefix[:n], false}] {
-			// A reach can also limit the ids of the runs (Runs). It must allow all ids of the threads' tenant.
+			// A reach can also demand a prefix of the runs' ids (Reach.Runs). That must be no narrower than the tenant of the
+			// threads: for the prefix "acme:chat-", "" and "acme:" are enough, but "acme:r" is not.
 			if p.stays(now) && strings.HasPrefix(event.Tenant(runs.Prefix), p.reach.Runs) {
 				return true
 			}

@@ -108,7 +108,7 @@ type Source uint8
 
 // The sources of a message.
 const (
-	// SourceStream is a message that the run wrote with events of its own. It is always new.
+	// SourceStream is a message that the run wrote with events of its own. It is always new. This is the zero value.
 	SourceStream Source = iota
 	// SourceTurn is a message of the input or of a snapshot, from the last user message on. Usually it is new.
 	SourceTurn

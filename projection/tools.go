@@ -20,7 +20,7 @@ type toolsFold struct {
 	// started contains the calls that the current run started, as in the client's own list.
 	started []*toolCall
 	run     string // JSON string: the thread's current run; "" if the fold is for one run
-	bytes   int
+	bytes   int    // the sum of the sizes of all calls: see [toolCall.size]
 }
 
 // toolCall is one call. Its string fields are JSON strings, or "" if absent.

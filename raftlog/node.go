@@ -177,13 +177,13 @@ func Open(cfg Config) (n *Node, err error) {
 // openFiles opens the log, the stable store and the snapshots.
 func (n *Node) openFiles() (err error) {
 	dir := filepath.Join(n.cfg.Dir, "raft")
-	// Some damage kills the process while it opens the log. A file counts such attempts, and opened removes that file.
-	opened, err := damage.Opening(n.cfg.Dir, damage.Log)
+	// Some damage kills the process while it opens the log. A file counts such attempts, and survived removes that file.
+	survived, err := damage.Opening(n.cfg.Dir, damage.Log)
 	if err != nil {
 		return err
 	}
 	n.stores, err = logstore.OpenSized(dir, n.cfg.LogStore, n.cfg.LogFileBytes, n.logger)
-	opened()
+	survived()
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (n *Node) startRaft() error {
 	if err := n.bootstrap(rc); err != nil {
 		return err
 	}
-	// Raft does not give a snapshot to the machine if the state already includes it. So the index of the last change of the
+	// Raft does not give a snapshot to raftFSM if the state already includes it. So the index of the last change of the
 	// members is read from the newest snapshot here.
 	if err := n.configIndex.restored(n.snapshots); err != nil {
 		return err

@@ -31,14 +31,14 @@ type clock struct {
 	clusterAhead  time.Duration // how far the cluster's clock is ahead
 	stamp         *clockStamp   // for this host's records. nil without a claim, or from an older node
 	skipped       *atomic.Int64 // how many milliseconds skips have moved this clock. nil unless the node is temporary
-	skippedBefore int64         // the skips that logAhead and ahead include
+	skippedBefore int64         // milliseconds of skips before the claim. logAhead and clusterAhead include them
 }
 
 // clockStamp goes into a step record that has a time. It relates the clock of the writing host to the time of the log, so that
 // a later host can convert that time: see [clock.fromRecord]. Its JSON is stored.
 type clockStamp struct {
 	Skew  event.Time `json:"skew"`  // the log's time was at most this far ahead of the host
-	Leaps event.Time `json:"leaps"` // the total by which the log's time had moved while no leader measured it
+	Leaps event.Time `json:"leaps"` // the sum of all jumps that the log's time had made between the terms of leaders
 }
 
 // newClock returns the clock for a run. claimed can be nil.
@@ -83,13 +83,14 @@ func (c clock) now() time.Time {
 // after returns the time at which d from now has surely passed.
 func (c clock) after(d time.Duration) event.Time { return roundUp(c.now().Add(d)) }
 
-// at converts a time of the wall clock.
+// at converts a time of the wall clock to this clock.
 func (c clock) at(t time.Time) event.Time { return roundUp(t.Add(c.lead(time.Now()))) }
 
 // fromRecord converts a time that another host has stored to this clock. stamp is from the same record. If that host was 10 s
 // behind the log, and this one is 2 s behind, its 12:00:00 is 12:00:08 here.
 //
-// The time stays as it is without a stamp: if this host has written the record, or if one of the hosts had none.
+// The time stays as it is without a stamp: if this host has written the record, or if one of the hosts had none. An until of 0
+// means no time. It stays 0, and no other time becomes 0.
 func (c clock) fromRecord(until event.Time, stamp *clockStamp) event.Time {
 	if until == 0 || stamp == nil || c.stamp == nil {
 		return until
@@ -120,7 +121,7 @@ func (c clock) expiry(t time.Time) time.Time {
 	return t
 }
 
-// roundUp returns the first time of a record that is not before t. It is never 0, which means no time.
+// roundUp rounds t up to whole milliseconds, as step records store it. The result is never 0, which means no time.
 func roundUp(t time.Time) event.Time {
 	return event.Time(max(t.Add(time.Millisecond-1).UnixMilli(), 1))
 }

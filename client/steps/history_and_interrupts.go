@@ -22,8 +22,8 @@ type Conversation struct {
 	// Messages are those of the run's branch, up to the user's message. They have no replies that the user has
 	// replaced, and nothing that a host of this run has written.
 	Messages []client.Message
-	// Interrupts are those of the earlier runs of the branch, with their decisions. Those that this run has resolved have
-	// ToolCall. Take the arguments of an approved call from there, because later runs can change Messages.
+	// Interrupts are those of the earlier runs of the branch, with their decisions. The field ToolCall is set only in those that
+	// this run has resolved. Take the arguments of an approved call from there, because later runs can change Messages.
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
 	Input json.RawMessage
@@ -48,7 +48,8 @@ func History(ctx context.Context) (c Conversation, err error) {
 		return c, err
 	}
 	x := s.execution
-	if x.openSteps.enter(s, "") == nil { // the run does not leave its host during the read
+	// Count as an open step without a name, so that the run does not leave its host during the read.
+	if x.openSteps.enter(s, "") == nil {
 		defer x.openSteps.exit(s, "")
 	}
 	err = x.writer.retry(func(ctx context.Context) (err error) {
@@ -61,8 +62,9 @@ func History(ctx context.Context) (c Conversation, err error) {
 	// An earlier run may have resumed the same interrupt, begun the approved tools, and then failed. Add the results of those
 	// tools that the branch lacks (tool.Result). tool.Answered says that the branch has a result already.
 	for _, tool := range x.earlier.tools {
-		// own is what this run's records say about the tool's step. An outcome "interrupted" without a start record is from an
-		// older version of this package. Programs for that version take the result from Tool, so the call goes into CutOff.
+		// own is what this run's records say about the tool's step. "#1" selects the first step with that name. An outcome
+		// "interrupted" without a start record is from an older version of this package. Programs for that version take the
+		// result from Tool, so the call goes into CutOff.
 		own := x.journal.history(toolPrefix + escape(tool.ToolCallID) + "#1")
 		if !tool.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
 			c.CutOff = append(c.CutOff, tool.ToolCallID)
@@ -171,7 +173,8 @@ type Question struct {
 	// Without it, the user who asks for a refund can also approve it.
 	NeedsWrite bool `json:"-"`
 	// Expects is empty or "approval". With "approval", the cluster rejects a resolved decision unless the field approved of its
-	// payload is a boolean. Below level 13, [Interrupt] then returns [client.ErrUpgradePending].
+	// payload is a boolean. If the cluster's feature level is below [event.LevelLifetimes] (13), [Interrupt] then returns
+	// [client.ErrUpgradePending].
 	Expects string `json:"-"`
 }
 
@@ -188,7 +191,7 @@ func Interrupt(ctx context.Context, q Question) error {
 	if q.Expects != "" && q.Expects != "approval" {
 		return fmt.Errorf(`steps: the interrupt %s can expect only "approval", not %q`, q.ID, q.Expects)
 	}
-	// Count as an open step, so that the run does not leave its host during this call.
+	// Count as an open step without a name, so that the run does not leave its host during this call.
 	if err := s.execution.openSteps.enter(s, ""); err != nil {
 		return err
 	}
@@ -214,7 +217,8 @@ func Interrupt(ctx context.Context, q Question) error {
 	if err != nil {
 		return fmt.Errorf("steps: the interrupt %s: %w", q.ID, err)
 	}
-	// The note goes into the run's RUN_FINISHED, and into the records of the steps around this call.
+	// A note is an addition to the run's RUN_FINISHED. The records of the steps around this call keep it, too. So the interrupt
+	// survives if a new host skips these steps.
 	s.addNotes(note{Interrupt: raw})
 	return nil
 }

@@ -15,6 +15,9 @@ import (
 // retryPause is the time between two calls that the cluster has not responded to. Each call has retries of its own.
 const retryPause = 250 * time.Millisecond
 
+// Two kinds of errors have similar names here. A refusal is any error that the cluster's rules have decided, such as that the
+// host has lost its lease. An append is "rejected" only if its events are at fault, and then the work can go on.
+
 // runWriter makes the appends of a run, one at a time, and its other requests. It retries each until the cluster responds or
 // the work stops, so steps never see an unknown outcome. This file also classifies the errors, and checks the size of appends.
 type runWriter struct {
@@ -49,7 +52,7 @@ func (w *runWriter) close() {
 	w.startRecords.take()
 }
 
-// stopped returns why the work must stop, or nil.
+// stopped returns why the work must stop, or nil. If the handle's context has ended, it first stops the work with that cause.
 func (w *runWriter) stopped() error {
 	if why := context.Cause(w.handle.Context()); why != nil {
 		w.stop(why) // Run does this too, but in another goroutine
@@ -57,7 +60,7 @@ func (w *runWriter) stopped() error {
 	return context.Cause(w.ctx)
 }
 
-// append stores the unsent start records, and then events in one append. If [isRejected] is true for the error, none of
+// append stores events, all or none, after the buffered start records. If [isRejected] is true for the error, none of
 // the events was stored. After any other error, the work has stopped.
 func (w *runWriter) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
 
@@ -141,7 +144,8 @@ func (w *runWriter) retry(call func(context.Context) error) error {
 
 // isTransient reports whether the same call can succeed later.
 func isTransient(err error) bool {
-	// ErrCallInDoubt also counts as an unknown outcome, but a proxy rejects that request for good.
+	// ErrCallInDoubt means that a proxy rejects the creation of a child run for good, although an earlier attempt may have got
+	// through. It comes with ErrOutcomeUnknown, which would be retried below.
 	if isRefusal(err) || errors.Is(err, client.ErrCallInDoubt) {
 		return false
 	}
@@ -158,7 +162,7 @@ func isRefusal(err error) bool {
 
 // isRejected reports whether the events of an append are at fault, and not the host or the cluster.
 func isRejected(err error) bool {
-	if p, ok := errors.AsType[*client.Problem](err); ok { // a reverse proxy can have a lower limit
+	if p, ok := errors.AsType[*client.Problem](err); ok { // status 413 can also come from a reverse proxy with a lower limit
 		return p.Status == http.StatusRequestEntityTooLarge && !errors.Is(err, client.ErrOutcomeUnknown) && !errors.Is(err, client.ErrUnavailable)
 	}
 	return errors.Is(err, event.ErrInvalidEvent) || errors.Is(err, event.ErrTooLarge)
@@ -188,14 +192,15 @@ func checkSize(events []event.Event) error {
 	case len(events) > event.MaxBatchEvents:
 		return &event.TooLarge{What: "events of one step", Limit: event.MaxBatchEvents}
 	case total-largest > event.MaxBatchBytes && (total > event.MaxEventBytes || !takesRuns(events)):
-		// The limit of a batch does not count its largest event. The events of an inbox may exceed it, up to MaxEventBytes in all.
+		// The limit of a batch does not count its largest event. An append that takes the messages of queued runs may exceed
+		// that limit, up to MaxEventBytes in all.
 		return &event.TooLarge{What: "bytes in the events of one step, without the largest", Limit: event.MaxBatchBytes}
 	}
 	return nil
 }
 
-// takesRuns reports whether the events are those of an inbox, with which an open run takes the messages of the runs that are
-// queued behind it. These events have each input twice.
+// takesRuns reports whether the events include an [event.TakeRecord]. With such an append, an open run reads its inbox: it takes
+// the messages of the runs that are queued behind it. The append has each of their inputs twice, so it can be large.
 func takesRuns(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool {
 		e.Header.Type = event.TypeRaw // event.Takes checks the type in the header, which nothing has filled in

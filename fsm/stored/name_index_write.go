@@ -17,9 +17,10 @@ import (
 // and of threads, and so proves that an id is not in use. Each of these two kinds of names has its own tree.
 //
 // The leaves, at height 0, have "ranges". Each describes some neighbouring keys of Badger by their number, the sum of their
-// hashes, and a Bloom filter. A range has at most NameIndex.keys keys. The entries of higher pages refer to pages.
+// hashes, and a Bloom filter. A range has at most NameIndex.maxRangeKeys keys. The entries of higher pages refer to pages.
 
-// loaded adds all names in txn to the empty index x, and returns the result. It compares them with the numbers and sums in mt.
+// loaded writes all names in txn into the empty index x, and returns the result. The state's metadata mt has the number and the
+// sum of the names of each kind. If the names in txn differ from these, the error is [ErrDamaged].
 func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 	var runs, threads nameChecksum
 	w := treeWriter{pages: x.pages}
@@ -44,15 +45,16 @@ func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
 	return x, w.err
 }
 
-// After returns the index for the keys that Badger has after the flush of o. written is a transaction that sees them. x must be
-// the newest index. Readers can go on using x until the next call of After, which overwrites the pages that this call replaces.
-// From then on, lookups in x can fail, but give no wrong result.
+// After writes the pages that the flush of o has changed, and returns the new index. written is a transaction that sees the
+// flushed keys. x must be the newest index. Readers can go on using x until the next call of After, which overwrites the pages
+// that this call replaces. From then on, lookups in x can fail, but give no wrong result.
 func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 	x.pages.recycle()
 	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, keys: x.maxRangeKeys}
-	for key, by := range o.nameChanges {
-		if by != 0 {
-			u.changes = append(u.changes, nameChange{[]byte(key), by > 0})
+	// delta is +1 for a name that the flush has added, and -1 for one that it has removed.
+	for key, delta := range o.nameChanges {
+		if delta != 0 {
+			u.changes = append(u.changes, nameChange{[]byte(key), delta > 0})
 		}
 	}
 	slices.SortFunc(u.changes, func(a, b nameChange) int { return bytes.Compare(a.key, b.key) })
@@ -73,7 +75,7 @@ func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 // treeWriter writes the pages of a tree, and keeps the first error.
 type treeWriter struct {
 	pages   *namePages
-	pending [][]pageEntry // of push, by height
+	pending [][]pageEntry // by height: the entries that push has not yet written to a page
 	err     error
 }
 
@@ -90,7 +92,7 @@ func (w *treeWriter) pack(height byte, entries []pageEntry) []pageEntry {
 	return []pageEntry{{entries[0].from, ref.encode()}}
 }
 
-// root writes the top of a tree, given all entries of one height.
+// root writes the top of a tree, given all entries of one height, and returns its root page. The zero pageRef is an empty tree.
 func (w *treeWriter) root(height byte, entries []pageEntry) pageRef {
 	switch {
 	case len(entries) == 0:
@@ -132,8 +134,8 @@ func (w *treeWriter) finish() pageRef {
 type treeUpdate struct {
 	treeWriter
 	txn     *badger.Txn
-	keys    uint32       // the most in a range
-	changes []nameChange // those that remain, in order
+	keys    uint32       // the maximum number of keys in a range
+	changes []nameChange // those that are not applied yet, in the order of their keys
 }
 
 type nameChange struct {
@@ -146,7 +148,8 @@ func (u *treeUpdate) concerns(b keyBounds) bool {
 	return u.err == nil && len(u.changes) > 0 && b.endsAfter(u.changes[0].key)
 }
 
-// changePage returns the new entries of a page.
+// changePage applies the changes within bounds to a page, and marks that page as replaced. It writes the changed pages below
+// it. The caller must write the returned entries, which are the page's new content.
 func (u *treeUpdate) changePage(ref pageRef, bounds keyBounds) (height byte, entries []pageEntry) {
 	var page namePage
 	if page, u.err = u.pages.read(ref); u.err != nil {

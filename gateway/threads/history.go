@@ -13,7 +13,8 @@ import (
 // This file reads a thread's runs together with its messages, so that both show the same moment.
 //
 // A thread can branch, for example when the user edits a message. A request can select one branch by its last run, the head. The
-// branch is then the chain of parents that leads to the head.
+// branch is then the chain of parents that leads to the head. To "fold" runs means to compute a projection from their events,
+// such as the transcript. The result is called a fold, too.
 
 // threadRead is a thread at one moment. Its view lists runs and interrupts, and has a cursor, which is a position in the thread's
 // events. Its transcript has the messages from the events before that cursor.
@@ -23,13 +24,13 @@ type threadRead struct {
 	release    func()          // must be called when the transcript was read
 	missing    event.RunID     // the run at which the requested chain of parents stopped early
 
-	// upTo has the transcript of the thread up to a run, for each run that is a value in the view's NamedAt: see nameInterrupts.
+	// If runs have overlapped, the whole transcript may not identify the tool call of an interrupt. The view's NamedAt then maps
+	// the interrupt's id to a run. upTo has the transcript of the thread up to each such run.
 	upTo map[event.RunID]projection.Fold
 }
 
-// nameInterrupts gives the tool call of each interrupt the id that it has in the transcript. The two can differ, because a
-// transcript renames an id that is used again. If runs have overlapped, the whole transcript cannot identify the call.
-// NamedAt then maps the interrupt to a run, and the transcript up to that run is used.
+// nameInterrupts changes t.Interrupts: the tool call of each gets the id that it has in the transcript. The two ids can differ,
+// because a transcript renames an id that is used again. It uses the transcript in upTo, if the interrupt has one there.
 func (t *threadRead) nameInterrupts() {
 	for n, i := range t.Interrupts {
 		projection.NameInterrupts(cmp.Or(t.upTo[t.NamedAt[i.InterruptID]], t.transcript), t.Interrupts[n:n+1])
@@ -56,6 +57,7 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 			return t, err
 		}
 		same, calls := true, interruptCalls{runs: r.runs}
+		// addTo adds the tool call to each interrupt of the view that an open run has resumed. The cases then read the messages.
 		switch err = calls.addTo(ctx, &t.ThreadView); {
 		case err != nil:
 		case q.Head != "":
@@ -73,7 +75,7 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 	return t, response.ErrUnavailable
 }
 
-// foldThread reads the transcripts of a view without a head.
+// foldThread sets t.transcript, t.upTo and t.release for a request without a head.
 func (r history) foldThread(ctx context.Context, t *threadRead) (err error) {
 	t.upTo = make(map[event.RunID]projection.Fold)
 	for _, run := range t.NamedAt {
@@ -107,8 +109,9 @@ func mayBeDeleted(err error) bool {
 		errors.Is(err, event.ErrOffsetOutOfRange)
 }
 
-// foldChain folds the chain that ends at head. It reports whether head still had the tail that the view shows. The ancestors have
-// ended and cannot change. If the view is an older page of the runs, it lacks the head, and there is nothing to compare.
+// foldChain sets t.transcript to that of the branch that ends at head. It reports whether head still had the tail that the view
+// shows. The ancestors have ended and cannot change. If the view is an older page of the runs, it lacks the head, and there is
+// nothing to compare.
 func (r history) foldChain(ctx context.Context, t *threadRead, head event.RunID) (same bool, err error) {
 	fold, err := r.threads.FoldThread(ctx, t.ThreadID, head, projection.KindTranscript)
 	if err != nil {
@@ -123,9 +126,9 @@ func (r history) foldChain(ctx context.Context, t *threadRead, head event.RunID)
 	return true, nil
 }
 
-// connectEventsOfIdle returns the events for an AG-UI client that connects to a thread without an open run: the messages, the state, and the
-// end of the last run. The end comes from the last run in the folds, so that everything is from the same moment. If a new run has
-// begun since, the client gets it with its next connect.
+// connectEventsOfIdle returns the events for an AG-UI client that connects to a thread without an open run: the messages, the
+// state, and the end of the last run. All three come from the same runs, so they show the same moment. If a new run has begun
+// since, the client gets it with its next connect.
 func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in *connectInput) ([][]byte, error) {
 	for range maxThreadReads {
 		view, err := r.threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
@@ -145,7 +148,8 @@ func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in 
 		if len(view.Runs) == 0 || view.Runs[0].RunID != last.RunID && !view.Runs[0].Skipped || !last.Ended {
 			continue
 		}
-		// Read the run's last record, which is its terminal event.
+		// Read the run's last record, which is its terminal event. The limits are 1 record and 1 byte, but a read gives at least
+		// one whole record.
 		page, err := r.runs.Records(ctx, last.RunID, last.Tail-1, 1, 1)
 		if mayBeDeleted(err) {
 			continue
@@ -153,9 +157,11 @@ func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in 
 		if err != nil {
 			return nil, err
 		}
-		// Folds[0] is the transcript, and Folds[1] the state. The client gets a snapshot of both, and then the end of the last
-		// run with the interrupts that are still pending. in.known has the ids of the messages that the client has already.
-		projection.BeginRun(fold.Folds[0], last.RunID) // nobody can continue what the run left open
+		// Folds[0] is the transcript, and Folds[1] the state. BeginRun makes the transcript treat the last run as over: no event
+		// can continue a message that this run has left open.
+		projection.BeginRun(fold.Folds[0], last.RunID)
+		// The client gets a snapshot of both folds, and then the end of the last run with the interrupts that are still pending.
+		// in.known has the ids of the messages that the client has already.
 		connect := projection.Connect(last.RunID, id, fold.Folds[0], fold.Folds[1], in.known)
 		projection.NameInterrupts(fold.Folds[0], view.Interrupts)
 		// client.Named gives an event the ids that the snapshot uses. client.Tell converts it to what an AG-UI client accepts.

@@ -71,12 +71,14 @@ func (s *Scribe) newCallID(id string) string {
 
 func finished(status string) bool { return status == "completed" || status == "failed" }
 
+// start marks the call as open in the log, and returns its TOOL_CALL_START. raw is the update that the event contains, or nil.
 func (c *call) start(raw json.RawMessage) event.Event {
 	c.open, c.loggedName = true, c.displayName()
 	return event.Event{Raw: eventWithUpdate(raw, "type", "TOOL_CALL_START", "toolCallId", c.id, "toolCallName", c.loggedName)}
 }
 
-// progress writes the input when the call begins to run. With the status pending, the input can still grow.
+// progress writes the input when the call begins to run, and returns these events. With the status pending, the input can still
+// grow.
 func (c *call) progress() []event.Event {
 	if c.open && c.status == "in_progress" && c.input != nil {
 		return c.writeInput()
@@ -113,8 +115,9 @@ func EndCall(id string) event.Event {
 	return event.Event{Raw: object("type", "TOOL_CALL_END", "toolCallId", id)}
 }
 
-// end returns the last events of a call whose end the agent has reported. raw is that update, or nil if another event
-// contains it. If the call's turn has ended first, the call has a provisional result already, which is now corrected.
+// end marks a call as final, because the agent has reported its end, and returns its last events. raw is that update, or nil if
+// another event contains it. If the call's turn has ended first, the call has a provisional result already, which is now
+// corrected.
 func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
 	var out []event.Event
 	if c.resultMessageID == "" {
@@ -125,10 +128,11 @@ func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
 	return out
 }
 
-// result returns a call's result with all the output that it has.
+// result removes a call from s.waiting, and returns its TOOL_CALL_RESULT with all the output that it has.
 func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
-	// A call that the user has rejected counts as failed, unless the agent says that it has completed. Its result says that it was
-	// rejected, unless the agent has reported the failure with a text of its own.
+	// c.consent is the user's decision on the call's permission request, which [Scribe.Answered] records. A rejected call counts
+	// as failed, unless the agent says that it has completed. Its result says that it was rejected, unless the agent has
+	// reported the failure with a text of its own.
 	failed := c.status == "failed" || c.consent == rejected && c.status != "completed"
 	content := c.output.text(!failed) // without the diffs of a failed call, whose changes were not made
 	if failed && c.consent == rejected && (c.status != "failed" || len(content) == 0) {
@@ -138,7 +142,8 @@ func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
 	if failed {
 		marks = append(marks, "failed", true)
 	}
-	// In a stopped turn, a result may be incomplete whatever its status: agents also report a killed command as completed.
+	// If the user has stopped the turn ([Scribe.Stop]), a result may be incomplete whatever its status: agents also report a
+	// killed command as completed.
 	if s.stopped && c.mayHaveRun() {
 		marks = append(marks, "interrupted", true)
 	}
@@ -158,8 +163,8 @@ func (s *Scribe) resultID(c *call) string {
 	return c.resultMessageID
 }
 
-// Interrupt closes everything and adds a result to each call that has none. It lists the interrupted calls in s.cut, so that the
-// agent can be told about them after a restart.
+// Interrupt ends the open message and the inputs of calls, and adds a result to each call that has none. It lists the interrupted
+// calls in s.cut, so that the agent can be told about them after a restart.
 func (s *Scribe) Interrupt(reason string) []event.Event {
 	out := s.Close()
 	for _, c := range slices.Clone(s.waiting) {

@@ -17,10 +17,10 @@ import (
 type chainHistory struct {
 	records             []*retryRecord  // the records that the next run gets
 	calls, results      map[string]bool // the tool calls that were made, and those with a result, by their ids
-	hasSteps, usedTools bool
-	input               []byte   // of the first run
-	bytes               int      // of all events
-	timeline            timeline // the whole history, also what retries have undone
+	hasSteps, usedTools bool            // the chain has stored a step record; it has an event of a tool call
+	input               []byte          // of the first run
+	bytes               int             // of all events
+	timeline            timeline        // the whole history, also what retries have undone
 
 	// These describe the run that was read last.
 	note   event.RetryNote // the options of the retry that follows it
@@ -62,6 +62,8 @@ func readChain(log Log, chain []*Run, nextNote event.RetryNote) (_ *chainHistory
 		if err != nil {
 			return nil, err
 		}
+		// note.From is the step from which the retry starts, if one was chosen. Resumes says that the chain's first run has resumed
+		// an interrupt.
 		if history.note.From == "" {
 			stalled := i > 0 && len(history.records) == before
 			history.undo(r, stalled)
@@ -84,8 +86,8 @@ func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
 
 // undo removes the records of the steps that the retry of r runs again. stalled says that r was itself a retry, and has stored no step.
 func (history *chainHistory) undo(r *Run, stalled bool) {
-	// Arrange the records as a tree of steps, and find the steps whose failures have made the agent throw. Retries of older
-	// clusters lack ByCause, and do not look for these causes.
+	// Arrange the records as a tree of steps, and find the steps whose failures have made the agent throw. Retries from before
+	// [event.LevelEndings] lack ByCause, and do not look for these causes.
 	agent := agentScope(history.records, history.note)
 	var causes []*stepCall
 	if history.note.ByCause && history.thrown != nil {
@@ -99,9 +101,10 @@ func (history *chainHistory) undo(r *Run, stalled bool) {
 	history.failure = scopeFailure{}
 	agent.describeFailure(&history.failure, causes)
 	history.plan = undoPlan{note: history.note, lackedHost: r.lackedHost()}
-	// Mark the records that are undone. never.position says that no failure outside the agent has cancelled it.
+	// Mark the records that are undone. The last argument is the position of an outer failure that has cancelled the scope. The
+	// agent is the outermost scope, so it gets never.position, which means none.
 	history.plan.undo(agent, causes, never.position)
-	// After a timeout, the causes are the steps that it has cut off: the open ones, except those that have lost a race (outrun).
+	// After a timeout, the causes are the steps that it has cut off: the open ones, except those that have lost a race.
 	if r.TimedOut {
 		history.failure.causes = slices.DeleteFunc(agent.openSteps(), func(name string) bool { return slices.Contains(history.plan.report.raceLosers, name) })
 	}

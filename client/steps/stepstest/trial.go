@@ -34,11 +34,11 @@ type trial struct {
 	test   *crashTest
 	client *client.Client
 	prefix string           // of the ids of all its runs and threads
-	diesAt func(point) bool // is called with the mutex
+	diesAt func(point) bool // says whether the host dies at this point. It is called while mu is held
 
 	// Only the goroutine that executes [trial.run] uses the following.
 	host    *host
-	resumed map[event.RunID]bool
+	resumed map[event.RunID]bool // the runs whose interrupts the trial has resumed
 
 	changed chan struct{} // gets a token with each change
 
@@ -116,6 +116,7 @@ func (t *trial) createRun(ctx context.Context, n client.NewRun, input any) (err 
 			return fmt.Errorf("stepstest: the metadata of a run: %w", err)
 		}
 	}
+	// A long takeover window keeps the cluster from ending the run while it has no host.
 	n.TakeoverMs = new(int64(longLeaseMs))
 	_, err = t.client.CreateRun(ctx, n)
 	return err
@@ -134,8 +135,8 @@ func (t *trial) cancelOpenRuns(ctx context.Context) error {
 
 // drive replaces a dead host, resumes interrupts and lets time pass. It returns the runs when all that can end have ended.
 func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
-	// stuck is the trial's number of changes when it was first seen idle with nothing due, or -1.
-	deadline, stuck, stuckSince := time.Now().Add(t.test.Timeout), -1, time.Time{}
+	// stuckAtChanges is the value of t.changes when the trial was first seen idle with nothing due. -1: that has not happened.
+	deadline, stuckAtChanges, stuckSince := time.Now().Add(t.test.Timeout), -1, time.Time{}
 	for time.Now().Before(deadline) {
 		r, err := t.poll(ctx)
 		switch {
@@ -150,12 +151,12 @@ func (t *trial) drive(ctx context.Context) ([]event.Run, error) {
 				return nil, fmt.Errorf("stepstest: skip: %w", err)
 			}
 			continue
-		case !slices.ContainsFunc(r.runs, isOpen) || r.changes == stuck && time.Since(stuckSince) >= stuckAfter:
+		case !slices.ContainsFunc(r.runs, isOpen) || r.changes == stuckAtChanges && time.Since(stuckSince) >= stuckAfter:
 			// All runs have ended, or nothing has happened for stuckAfter.
 			return r.runs, t.errorIfStuck(r.runs)
-		case r.changes != stuck:
+		case r.changes != stuckAtChanges:
 			// Nothing is due, but a run is open. Start the time for stuckAfter.
-			stuck, stuckSince = r.changes, time.Now()
+			stuckAtChanges, stuckSince = r.changes, time.Now()
 		}
 		select {
 		case <-t.changed:
@@ -173,7 +174,7 @@ type idleState struct {
 	changes int // of the trial at that time
 }
 
-// poll does what the trial needs to go on. It returns nil while a run works, or can begin to work.
+// poll replaces a dead host and resumes interrupts. It returns the idle state, or nil while a run works or can begin to work.
 func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	if t.host.isDead() {
 		return nil, t.replaceHost(ctx)
@@ -258,7 +259,8 @@ func (t *trial) runs(ctx context.Context) (all []event.Run, _ error) {
 }
 
 // advanceRuns does what the runs need from outside, and reports whether one of them is about to change. works has the runs on which
-// the host works. In the loop, "continue" means that a run will not change by itself.
+// the host works. In the loop, "continue" means that a run will not change by itself. Every other run sets moved, such as one
+// that matches no case, because the host is about to claim it.
 func (t *trial) advanceRuns(ctx context.Context, runs []event.Run, works map[event.RunID]*work) (moved bool, err error) {
 	for _, run := range runs {
 		switch {
@@ -277,7 +279,7 @@ func (t *trial) advanceRuns(ctx context.Context, runs []event.Run, works map[eve
 				continue
 			}
 		case !t.getsHost(run):
-			// The run cannot get a host. Any other run is about to be claimed.
+			// The host lacks the run's agent, or another run holds the run back.
 			continue
 		}
 		if moved = true; err != nil {
@@ -351,7 +353,7 @@ func (t *trial) neverEndsError(format string, args ...any) error {
 	return finding("The run does not end%s.\n%s", t.crash.after(), fmt.Sprintf(format, args...))
 }
 
-// describeOpenSteps names the open steps of the living host.
+// describeOpenSteps names the open steps of the living host, each with its place in the user's code: "charge (agent.go:12)".
 func (t *trial) describeOpenSteps() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

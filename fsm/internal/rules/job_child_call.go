@@ -16,7 +16,8 @@ import (
 //
 // This file checks and records a new call, passes it on to the run that continues it, cancels children, and wakes callers.
 // A run's dispatch is its state in the scheduler. There, DeferOn is set for a deferred child, which starts only after its
-// caller has ended. Asks is true for a child with a pending interrupt.
+// caller has ended. Asks is true for a child with a pending interrupt. A "work" is a run together with the runs that resume or
+// retry it, and is named by the id of its first run.
 //
 // Some rules depend on tx.level, the feature level of the cluster, because older entries must be applied as they were at first.
 
@@ -45,18 +46,19 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
 	tx.reportLease(caller, false) // tells the lessor, which orders the claims. false: the lease is not renewed
-	// callChanged queues the child's thread for reconcileCalls, which runs at the end of the command. The child of a cancelled
-	// caller must be cancelled, too. From LevelEndings on, reconcileCalls does that. Older clusters do it here.
+	// Queue the child's thread for reconcileCalls, which runs at the end of the command. If the caller is cancelled, the child must
+	// be cancelled, too. From LevelEndings on, reconcileCalls does that, so this function returns.
 	if callChanged(tx, child.Thread); !caller.CancelRequested || tx.level >= event.LevelEndings {
 		return nil
 	}
+	// Below LevelEndings, the child of a cancelled caller is cancelled here.
 	_, err := requestCancel(tx, child, caller.CancelWithinMs)
 	return err
 }
 
-// continueCall links a run r that resumes an interrupt to the caller of the interrupted run. r also joins that run's work, which is
-// a run together with the runs that resume or retry it. If r waited for a host, [planRun] has already set the caller. But a host can
-// also write the decision in a run that it has created itself. r must be the active overlay's copy: see [writableRun].
+// continueCall links a run r that resumes an interrupt to the caller and to the work of the interrupted run. If r waited for a
+// host, [planRun] has already set the caller. But a host can also write the decision in a run that it has created itself. r must
+// be the active overlay's copy: see [writableRun].
 func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID) error {
 	interrupted, err := tx.state.RunOf(interruptedSID)
 	if err != nil {
@@ -89,7 +91,9 @@ func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.I
 	if err != nil || !interrupted.Asks() || interrupted.Agent() != r.Agent() || interrupted.Ordinal > r.Ordinal {
 		return err
 	}
-	r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, *interrupted.Dispatch) }) // r ends now, and the run that resumes it inherits from it
+	// r ends now with its interrupt. It takes the child's agent, limit, job options and caller, so that the run that resumes r
+	// inherits them.
+	r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, *interrupted.Dispatch) })
 	runChanged(tx, r)
 	return continueCall(tx, r, interrupted.SID)
 }
@@ -118,7 +122,7 @@ func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 	switch {
 	case tx.level < event.LevelEndings:
 		return cancelOpenChildren(tx, r, withinMs)
-	case r.Dispatch.Unheard(): // it is queued or skipped, so it has continued no call
+	case r.Dispatch.Unheard(): // r is queued or has ended before its turn, so it has continued no call
 		return nil
 	case r.Dispatch.TimedOut():
 		return stopCalls(tx, r.Thread, r.Work(), event.StopTimeout, withinMs)
@@ -153,8 +157,9 @@ func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 // wakeCallers is called after the run r has ended or was deleted. If that ends a call, it wakes the runs in the caller's thread that
 // wait for calls. No run waits for a deferred child.
 func wakeCallers(tx *transaction, r *stored.Run) error {
-	// If r is no child, it still matters in the thread of a child: it can have replaced the child's interrupt, and that can end
-	// the call without a run that decides it. Clusters below LevelChanges ignore this case.
+	// Return at once in two cases: r is a deferred child, or r is neither a child nor in a child's thread. Any run in such a
+	// thread can have replaced the child's interrupt, and that can end the call without a run that decides it. Clusters below
+	// LevelChanges ignore this, and return for every run that is no child.
 	notChild := r.Caller() == ""
 	if notChild && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
 		return nil
@@ -169,7 +174,7 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	if !ended || err != nil || notChild && decidingRun != nil {
 		return err
 	}
-	// The function returns what each open run still waits for. A run that waits for calls is woken, so it waits for nothing more.
+	// The callback returns what an open run still waits for. A run that waits for calls gets the empty Await, which wakes it.
 	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) event.Await {
 		if o.Await().Calls {
 			return event.Await{}

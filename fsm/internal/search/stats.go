@@ -19,7 +19,7 @@ import (
 // A tool call can get its result in a later run of the thread, for example after an approval. That is a late result. Tally.Waits
 // reports whether a run has a call without a result, and Tally.Late has the run's results for the calls of earlier runs. Runs are
 // counted from the newest to the oldest, so a late result is usually known before its call. But a filter can leave the later runs
-// out. Then follow reads them.
+// out. Then addLaterResults "follows" the thread, which means that it reads these runs.
 //
 // Stats.Waits is something else: it counts the open runs that have no host, by the reason for which they wait.
 
@@ -51,8 +51,8 @@ type statsRequest struct {
 	skipped uint64 // the runs that were left out, because the archive could not be read
 	waits   map[event.WaitReason]uint64
 	may     *event.Readable
-	// followed has for each thread the oldest run whose later runs were read for results. It is nil if the filter
-	// selects all later runs anyway.
+	// followed has for each thread the oldest run for which addLaterResults has read the later runs, so that none is read twice.
+	// A nil map means that no thread needs to be followed, because the filter selects all later runs anyway.
 	followed map[event.ThreadID]event.Ordinal
 }
 
@@ -75,8 +75,8 @@ func (c *statsRequest) run(ctx context.Context, deadline time.Time) (stoppedAt *
 			return &oldest, nil
 		}
 		oldest = r.startedAt
-		// A run without a head was found through its row in a catalog (r.cat), which is a file of the search index. The next
-		// runs will be found there, too. So read the tallies of the whole catalog with one access.
+		// The head, which is a run's stored state, was not read if the run was found through its row in a catalog (r.cat). A
+		// catalog is a file of the search index. The next runs will be found there, too, so read all its tallies with one access.
 		if r.head.Run == nil {
 			_ = r.cat.ReadDetails() // after an error, each row is tried alone
 		}
@@ -104,7 +104,7 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 	}
 	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
 		if c.followed != nil && tally.Waits() {
-			tally = tally.Clone() // the tally is valid only until the next one is read, which follow does
+			tally = tally.Clone() // the tally is valid only until the next one is read, which addLaterResults does
 			if err := c.addLaterResults(ctx, r); err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ func (c *statsRequest) add(ctx context.Context, r *foundRun) error {
 		c.sum.Add(tally, thread, r.status, r.isImported())
 		c.countWait(r)
 	}
-	// Keep this run's late results for the older runs, which are counted next. With c.followed, follow has that job.
+	// Keep this run's late results for the older runs, which are counted next. With c.followed, addLaterResults does that.
 	if c.followed == nil {
 		c.sum.AddLateResults(tally, thread)
 	}
