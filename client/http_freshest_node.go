@@ -72,7 +72,7 @@ func (c *operator) bestCandidate(ctx context.Context) candidate {
 	best, slow := candidate{at: start}, time.After(headStart)
 	// enough is nil, and so never fires, until there is a usable response.
 	var enough <-chan time.Time
-	// checkOthers runs once, after the first round: when headStart is over, or the current server is not up to date.
+	// The other servers are asked after the loop's first pass: when headStart is over, or the current server is not up to date.
 	for left := len(c.all); left > 0; checkOthers() {
 		select {
 		case <-slow:

@@ -52,7 +52,7 @@ type CreateRun struct {
 	// SentAt is the caller's clock when it sent StartAt, or 0 if that is not known. With it, the run does not start too early if
 	// the clocks of the caller and the cluster differ: see [Clock.LogTime].
 	SentAt Time
-	// Limit lets the run wait while too many others have a host. Without a key there is none.
+	// Limit is a concurrency limit: the run waits while too many others have a host. If Limit has no key, it limits nothing.
 	Limit Limit
 	// Caller is the run whose host creates this one as its child, with CallerEpoch. The ids must be those of [CallID.Thread].
 	Caller      RunID
@@ -127,6 +127,7 @@ func (a *Append) Kind() Kind {
 
 // Kind returns the command's number. CreateRun has gained fields over time, and each group of them has added an encoding with its
 // own number. Kind chooses the oldest encoding that has all the fields in use, so that older nodes can read the command.
+// In the names of the kinds, "Signed" refers to Sender, and "Ending" to timeouts and deferred children.
 func (c CreateRun) Kind() Kind {
 	switch {
 	case c.Job != Job{}:
@@ -173,7 +174,7 @@ type Result struct {
 	Refusal Refusal
 	// Appended is the result of an Append.
 	Appended Appended
-	// Created reports that a CreateRun created the run. It is also set for a retry of that request.
+	// Created reports that a CreateRun created the run. It is also set if that request is repeated.
 	Created bool
 	// Run is the run directly after a CreateRun or PatchRun. Its Error, Outcome, Usage and Result are not set, because
 	// they are read from the terminal event.

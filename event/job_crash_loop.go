@@ -5,7 +5,7 @@ import "github.com/runlog/runlog/event/scan"
 // A run can crash each host that takes it over, for example by using up its memory. This file detects such crash loops, so
 // that the cluster can end the guilty run, and spare the other runs that were on the same hosts.
 
-// DefaultMaxTakeovers is how many deaths of hosts can count against a run in a row.
+// DefaultMaxTakeovers is how many deaths of hosts can count against a run in a row, unless a claim sets its own maxTakeovers.
 const DefaultMaxTakeovers = 5
 
 // CodeTooManyTakeovers is the code of the RUN_ERROR for a run that crashes its hosts.
@@ -14,7 +14,8 @@ const CodeTooManyTakeovers = "too_many_takeovers"
 // Suspicion is the evidence that a run crashes its hosts. Progress of the run clears it, except for its [Streak].
 //
 // A death does not say which run has caused it. So each further death gives a host fewer suspects at once, until a
-// suspect is alone. Only then does a death count against it.
+// suspect is alone. Only then does a death count against it. The "company" of a death is the number of runs on the dead host
+// that were as suspect as this run, including it. A company of 0 means that the number is not known.
 type Suspicion struct {
 	// Deaths is the number of hosts that died with the run. A run with a death is a suspect.
 	Deaths int
@@ -23,12 +24,12 @@ type Suspicion struct {
 	// AtOnce is how many suspects the run's host may have, including this one. 0: any number.
 	AtOnce int
 
-	// The other fields are used only from the cluster's feature level [LevelEndings] on.
+	// The fields below are used only from the cluster's feature level [LevelEndings] on.
 
-	// The leader lets a host run a suspect for a while before it gives that host further suspects. LateDeaths counts the deaths
-	// for which the number of suspects on the host is not known. Most of them came after that wait. So each one doubles it.
+	// LateDeaths counts the deaths with an unknown company. The leader lets a host run a suspect for a while before it gives that
+	// host further suspects. Most such deaths came after that wait, so each of them doubles the wait.
 	LateDeaths int
-	// Owed is how many steps must still finish. The step after them clears the suspicion.
+	// Owed is how many finished steps do not yet count as progress. With 2, for example, the third step clears the suspicion.
 	Owed   int
 	Streak Streak
 }
@@ -55,9 +56,9 @@ const (
 // So 1,000 suspects on one host are alone after five further deaths.
 const suspectsDivisor = 4
 
-// AfterDeath returns the suspicion after one more death. company is the number of runs on the dead host that were as suspect
-// as this one, including it, or 0 if it is not known. With 1, no other run is as likely the cause, so the death is a strike.
-// The first death does not limit AtOnce, because most hosts die for other reasons. Apply uses this rule, so it must stay stable.
+// AfterDeath returns the suspicion after one more death. With a company of 1, no other run is as likely the cause, so the death
+// is a strike. The first death does not limit AtOnce, because most hosts die for other reasons. Apply uses this rule, so it must
+// stay stable.
 func (s Suspicion) AfterDeath(company int) Suspicion {
 	if s.Deaths > 0 && company > 0 {
 		s.AtOnce = max(1, company/suspectsDivisor)
@@ -68,8 +69,9 @@ func (s Suspicion) AfterDeath(company int) Suspicion {
 	return s
 }
 
-// AfterTakeover completes [Suspicion.AfterDeath] from [LevelEndings] on. In a long streak, each death doubles the progress that
-// clears the suspicion. So no loop can keep up with it. Apply uses this rule, so it must stay stable.
+// AfterTakeover updates LateDeaths, Streak and Owed for the same death. From [LevelEndings] on, Apply calls it directly after
+// [Suspicion.AfterDeath], so this rule must stay stable. In a long streak, each death doubles the progress that clears the
+// suspicion. So no loop can keep up with it.
 func (s Suspicion) AfterTakeover(company, maxTakeovers int, now Time) Suspicion {
 	if company == 0 {
 		s.LateDeaths = min(s.LateDeaths+1, maxDoublings)

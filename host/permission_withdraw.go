@@ -42,7 +42,7 @@ func (t *turn) withdrawInterrupt(err error) *heldRun {
 	for {
 		t.mu.Lock()
 		request, wasClosed := t.openRequest, t.closed // a closed turn takes no more runs
-		t.agentFinished = true
+		t.agentFinished = true                        // so the turn raises no more interrupts
 		// The connection to the agent has ended, although the agent was not asked to stop.
 		agentDied := errors.Is(err, jsonrpc.ErrClosed) && !t.stopped
 		t.closed = t.closed || agentDied || t.host.ctx.Err() != nil
@@ -57,6 +57,7 @@ func (t *turn) withdrawInterrupt(err error) *heldRun {
 			return run
 		}
 		t.cancelInterrupt(request)
+		// Wait for the resuming run. If it does not come soon, another host may have got it.
 		select {
 		case <-t.resumed:
 		case <-time.After(time.Second):

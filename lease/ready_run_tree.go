@@ -48,11 +48,11 @@ func (r rank) before(other rank) bool { return r.compare(other) < 0 }
 // and Aragon, "Randomized Search Trees", 1996). A cohort stands for a range of threads, so it is also an interval tree.
 type node struct {
 	name, last  string // the first and the last thread of its runs. A tenant has its name in both
-	rank        rank   // of its first run
+	rank        rank   // the lowest among its own runs
 	first       rank   // the lowest rank in this subtree
 	end         string // the highest last in this subtree
 	left, right *node
-	of          any // *offer, *cohort or *tenant
+	of          any // *offer (a ready run), *cohort or *tenant
 }
 
 func (n *node) compare(other *node) int {

@@ -10,7 +10,7 @@ import (
 // "expanded": it counts as the START, CONTENT and END events that it stands for. Other events go to [transcriptFold.reduce].
 //
 // Ids and names are JSON strings with their quotes, and a key is the decoded text of an id. A message caches its hash, so each
-// change is preceded by [entry.beforeEdit], which clears the hash. It returns its entry, or nil if a lookup has found none.
+// change is preceded by [entry.beforeEdit], which clears the hash and returns the entry. On a nil entry, beforeEdit returns nil.
 type transcriptFold struct {
 	ids    uniqueIDs
 	chunks chunkStreams
@@ -194,7 +194,7 @@ func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *en
 	}
 	id = t.conv.freeID(id)
 	m := &message{id: id, role: roleAssistant, hasCalls: true}
-	// freeID leaves an absent id as it is, so another message can have it. Only the first such message gets the subagent.
+	// A missing id is "", and freeID leaves it so. Several messages can have that id. Only the first gets the subagent.
 	if t.conv.byID[keyOf(id)] == nil {
 		m.subagent = subagent
 	}

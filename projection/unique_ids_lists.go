@@ -13,6 +13,9 @@ import (
 // Such a list usually repeats a part of the conversation, with the original ids. So its occurrences of an id are matched to the known
 // uses, in order. For example, the conversation has the calls "a" and "a--2". In a list with "a" three times, the first two are
 // these calls, and the third is new. In a list with "a" only once, it is "a--2", because lists usually lack the oldest messages.
+//
+// A snapshot can have several turns. The current run's turn begins at the user's message to which the run replies: see [turnIDs].
+// A call or a message is "streamed" if the current run's own events have begun it.
 
 // occurrences matches the occurrences of one id in a list to its uses in the conversation.
 type occurrences struct {
@@ -35,9 +38,9 @@ func (l listIDs) count(space idSpace, id string) {
 	l[key].inList++
 }
 
-// next returns the unique id for the next occurrence of an id, or false if that is not in the conversation yet. If the list has
-// an id less often than the conversation, the oldest uses count as missing. The exception is the number of newest uses that
-// [uniqueIDs.addUnknownCalls] has put into [occurrences.missingAtEnd].
+// next moves on to the next occurrence of an id, and returns its unique id, or false if it is not in the conversation yet. If the
+// list has an id less often than the conversation, the oldest uses count as missing. For a snapshot, [uniqueIDs.addUnknownCalls]
+// can have marked some of the newest uses as missing instead ([occurrences.missingAtEnd]).
 func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
 	key := idKey{space, id}
 	at, uses := l[key], n.reused[key]
@@ -78,11 +81,11 @@ type listedMessage struct {
 	uniqueID string
 	found    bool // the message was in the conversation before this list
 	older    bool // it was there even before the current run's events
-	streamed bool // the current run has written the only message with this id
+	streamed bool // the current run has streamed it, and it is the only message with this id
 }
 
-// readList parses a messages array. It skips the messages of an envelope, which is a shortened transcript that runlog has made
-// for a new run. They already have the right ids.
+// readList parses a messages array. It skips the messages that runlog itself has prepared as the history for a new run (an
+// "envelope"). These have envelopeMark in their metadata, and already have the right ids.
 func readList(raw []byte) (list []listedMessage, l listIDs) {
 	l = make(listIDs)
 	it := scan.Elements(raw)
@@ -141,25 +144,28 @@ func readListed(v []byte) listedMessage {
 	return m
 }
 
-// list gives the messages of a snapshot or of a run's input the ids that they have in the conversation. New messages
-// get new ids. In a snapshot they belong to the current run, in an input to earlier ones.
+// list rewrites the messages of a snapshot or of a run's input, so that they have the ids of the conversation. New messages get
+// new ids. In a snapshot they belong to the current run, in an input to earlier ones.
 func (r *idRewriter) list(raw []byte, snapshot bool) {
 	list, l := readList(raw)
 	list = r.listMessages(list, l, snapshot)
 	beginning := 0 // the index at which the current run's turn begins
 	if !snapshot {
+		// The input has the user's message that begins the turn.
 		r.turn.recordInput(list)
 	} else {
-		clear(r.results) // messages that are not in the snapshot are gone
+		// Messages that are not in the snapshot are gone. So forget the known results: listResult records the listed ones again.
+		clear(r.results)
 		clear(r.turn.completed)
-		if !r.level15 { // the older rules, of [KindLevel15Transcript], do not tell turns apart
+		if !r.level15 { // the rules before [event.LevelSnapshotOrder] take the whole list as one turn
 			beginning = r.separateTurns(list, l)
 		}
 	}
 	listedCalls := make(map[string]string) // the unique ids of the list's calls so far, by the id that the list has
 	for i, m := range list {
 		if i == beginning {
-			// A result in this turn belongs to the streamed call that waits for one, not to an older call with its id.
+			// The current turn begins here. If a streamed call still has no result, a listed result with its id belongs to it. So
+			// forget the calls of earlier turns that have this id.
 			maps.DeleteFunc(listedCalls, func(id, _ string) bool { return r.turn.streamed[id] > 0 && r.waiting(id) != nil })
 		}
 		r.listCalls(m, l, listedCalls, snapshot)
@@ -174,7 +180,7 @@ func (r *idRewriter) list(raw []byte, snapshot bool) {
 
 // listMessages gives the messages of a list their unique ids, and returns them without exact duplicates.
 func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool) []listedMessage {
-	named := list[:0]
+	kept := list[:0]
 	last := make(map[string][]byte) // messages by id
 	for _, m := range list {
 		id := string(keyBytes(m.id))
@@ -195,9 +201,9 @@ func (r *idRewriter) listMessages(list []listedMessage, l listIDs, snapshot bool
 			u.assistant, u.ofCall = m.role == roleAssistant, false
 			m.streamed = m.found && m.uniqueID == id && l[idKey{messageIDs, id}].inList == 1
 		}
-		named = append(named, m)
+		kept = append(kept, m)
 	}
-	return named
+	return kept
 }
 
 // listCalls gives the calls of a listed message their unique ids, and adds them to listedCalls.
@@ -230,7 +236,8 @@ func (r *idRewriter) listResult(m listedMessage, listedCalls map[string]string, 
 	default:
 		call = r.callOfResult(callID)
 	}
-	// Record that the snapshot has completed a call of the current run. A result from before this run does not count.
+	// Record that the snapshot has completed a call of the current run. r.calls has that run's calls, and older ones without a
+	// result. A result from before this run does not count.
 	if snapshot && !r.level15 && !m.older && r.calls[callID] != nil {
 		put(&r.turn.completed, hashID(callIDs, call), true)
 	}

@@ -15,6 +15,9 @@ import (
 //  1. Before the leader proposes an entry, reserve finds waiting claims for the runs that the entry creates.
 //  2. When the entry has an outcome, finish stores it in the assignments, and wakes the claims that have got runs.
 //  3. The goroutine of each such claim gets its assignment with takeAssignment, and responds to the host.
+//
+// An assignment is in [assigner.inFlight] until step 2, and in [assigner.undelivered] until step 3. Both maps are guarded by
+// the lock of the lessor, which manages the leader's leases and claims.
 type assignment struct {
 	waiter  *lease.Waiter
 	command event.ClaimNewRuns
@@ -104,8 +107,8 @@ func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []e
 	if len(assignments) == 0 {
 		return
 	}
-	// The lessor manages the leader's leases and claims, and l.core is its state in memory. That state belongs to one leader term
-	// (servedTerm). It is changed only if that is still the term of the entry.
+	// l.core is the lessor's state in memory. It belongs to one leader term (servedTerm), and is changed only if that is still
+	// the term of the entry.
 	l := a.lessor
 	l.mu.Lock()
 	defer l.mu.Unlock()

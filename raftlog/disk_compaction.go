@@ -111,7 +111,7 @@ func (c *compactor) snapshot(minGrowth, keepBytes int64) {
 	}
 }
 
-// needed asks the members, and returns the first entry that this node must keep for them and for the backup.
+// needed asks the members, and updates c.members. It returns the first entry that must be kept for them and for the backup.
 func (c *compactor) needed(ctx context.Context) uint64 {
 	first := uint64(math.MaxUint64)
 	conf, err := configuration(c.raft)

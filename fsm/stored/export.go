@@ -60,8 +60,8 @@ type exporter struct {
 	ctx       context.Context
 	out       *exportWriter
 	leftovers *leftovers
-	filter    *archiveFilter
-	read      BlockReader // nil: the export has pointers
+	filter    *archiveFilter // says which keys of archived runs are left out
+	read      BlockReader    // nil: the export has pointers
 }
 
 // writeAll writes the whole content of the export.
@@ -99,8 +99,7 @@ func (x *exporter) writeKeysOfKind(txn *badger.Txn, kind byte) error {
 		key := it.Item().Key()
 		omitted, err := x.filter.omits(key)
 		if kind == KeySegment && !omitted && err == nil {
-			// Omit the old segment if its run has the mark of a complete merge. x.merged below writes the merged segments
-			// instead.
+			// Omit the old segment if its run has the mark of a complete merge. writeMergedSegments writes the new ones.
 			_, omitted, err = mergeMarks.LookUp(LogKey(KeyMerged, LogOfKey(key)))
 		}
 		if !omitted && err == nil {
@@ -116,7 +115,7 @@ func (x *exporter) writeKeysOfKind(txn *badger.Txn, kind byte) error {
 	return nil
 }
 
-// writeItem writes a pair, unless it is a leftover.
+// writeItem writes the key and the sealed value of a Badger item, unless it is a leftover.
 func (x *exporter) writeItem(txn *badger.Txn, writeItem *badger.Item) error {
 	sealed, err := badgerdb.Sealed(txn, writeItem)
 	if err != nil {

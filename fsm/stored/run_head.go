@@ -47,7 +47,7 @@ type Head struct {
 
 	StartedAt, UpdatedAt, EndedAt event.Time
 
-	Used    uint64      // how many ids the run has used
+	Used    uint64      // how many ids the run's events have used, such as those of messages and calls
 	UsedXor Fingerprint // of their hashes, so that a lost id is noticed
 
 	CreateKey   event.IdempotencyKey // of the request that has created the run
@@ -92,7 +92,7 @@ const MaxAcquisitions = 8
 // priority.
 const (
 	headDeleted = 0 // replaces the head of a deleted run
-	HeadVersion = 3
+	HeadVersion = 3 // the oldest version that can be read. A run that needs no later one still gets it
 
 	headVersionRetained = 4 // of a run with a retention of its own: only clusters of event.LevelRetention have it
 	headVersionTaken    = 5 // of a run with earlier holders: only clusters of event.LevelAccess have it
@@ -411,7 +411,7 @@ func (r *Run) View() *event.Run {
 // encodeSpan returns the stored form.
 //
 // Layout: kind u8 (1 text, 2 reasoning message, 3 reasoning, 4 tool call, 5 step, 6 subagent); chunked flag; ended flag;
-// has its result flag; number uvarint; id str; subagent str.
+// has its result flag (Answered); number uvarint; id str; subagent str (Lane).
 func encodeSpan(s *event.Span) []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 16+len(s.ID)+len(s.Lane))}}
 	e.Byte(byte(s.Kind))

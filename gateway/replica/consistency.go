@@ -83,8 +83,8 @@ func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {
 	return nil
 }
 
-// Freshen waits until this node's state has everything that was acknowledged before the call. After that,
-// clients see their writes through other nodes, and what is missing here does not exist.
+// Freshen waits until this node's state has everything that was acknowledged before the call, also by other nodes. So if a
+// later read does not find a run, the cause is not that this node is behind.
 func (s *State) Freshen(ctx context.Context) error {
 	return s.Settle(ctx, "", Freshness{linearizable: true})
 }
@@ -165,14 +165,13 @@ func (s *State) Within(ctx context.Context, do func(context.Context) error) erro
 	return nil
 }
 
-// bounded returns a context with the time limit of a read. behind recognises this limit as the cause of an
-// error.
+// bounded returns a context with the time limit of a read. Its cause lets [unavailableIfTimedOut] recognise this limit.
 func (s *State) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.Wait, response.ErrUnavailable)
 }
 
-// unavailableIfTimedOut marks err as response.ErrUnavailable if the time limit of [State.bounded] has ended ctx: this node could not catch up in
-// time. Other errors, such as that of a client that has gone, stay as they are.
+// unavailableIfTimedOut marks err as response.ErrUnavailable if the time limit of [State.bounded] has ended ctx: this node could
+// not catch up in time. Other errors, such as that of a client that has gone, stay as they are.
 func unavailableIfTimedOut(ctx context.Context, err error) error {
 	if errors.Is(context.Cause(ctx), response.ErrUnavailable) {
 		return fmt.Errorf("%w: %w", response.ErrUnavailable, err)

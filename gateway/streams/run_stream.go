@@ -170,6 +170,7 @@ func runMessages(contentType string, body []byte) (m event.RunMessages, err erro
 	return m, request.CheckExpiries(m.Events, 0)
 }
 
+// propose submits a command, and puts the run's epoch into the response's header Run-Epoch.
 func (s runStream) propose(ctx context.Context, c event.Command) (event.Result, error) {
 	r, err := s.log.Submit(ctx, c)
 	if r.Run != nil && r.Run.Epoch > 0 {
@@ -284,6 +285,7 @@ func (s runStream) read(ctx context.Context, from event.Offset, maxMessages, max
 	return event.StreamPage{Messages: p.Records, Tail: p.Tail, Closed: p.Ended, Generation: *s.generation}, err
 }
 
+// touch need not record a read, because a run has no TTL that a read could extend.
 func (s runStream) touch(context.Context, *event.Stream) error { return nil }
 
 func (s runStream) watch() flow.Watch { return s.runs.Watch(s.id) }

@@ -61,7 +61,7 @@ type delivery struct {
 
 	// These are for ready runs.
 	graceEnd time.Time // until then, the wake is held back if the request of an earlier one is still open
-	worked   bool      // the receiver has reported that it has worked on runs, so the wake is over
+	worked   bool      // the response has reported work on runs (wakeResponse.Runs), so the wake is over
 }
 
 // NewWebhooks returns the sender of a node's webhooks. Results of deliveries are written to log.
@@ -86,10 +86,10 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 		changed := watch.C()
 		// Forget the wakes whose hosts have done their work and left. If more runs are ready, the poll begins a new wake.
 		maps.DeleteFunc(readyRunWakes, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
-		// Wakes for ready runs are not in the log, so they are computed here. due adds the wakes for streams.
-		woken, pause := readyRunWakes.poll(w.subscriptions, w.openInvocations)
+		// Wakes for ready runs are not in the log, so poll computes them. It also returns the pause until the next poll.
+		wokenForRuns, pause := readyRunWakes.poll(w.subscriptions, w.openInvocations)
 		tick.Reset(pause)
-		for _, s := range w.due(woken...) {
+		for _, s := range w.due(wokenForRuns...) {
 			posts.Go(func() {
 				w.post(ctx, s)
 				select {
@@ -123,8 +123,8 @@ func (w *Webhooks) openInvocations(id event.SubscriptionID) int {
 	return len(w.invoked[id])
 }
 
-// due returns the subscriptions whose wakes must be sent now, and forgets finished wakes. ready has the wakes for ready
-// runs.
+// due marks the wakes that must be sent now as busy, and returns their subscriptions. The caller must call post for each of them.
+// due also forgets finished wakes. ready has the wakes for ready runs, and due itself reads those for streams from the state.
 func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -137,7 +137,7 @@ func (w *Webhooks) due(ready ...event.Subscription) (due []event.Subscription) {
 		case d == nil:
 			d = &delivery{wakeID: s.WakeID, graceEnd: now.Add(responseGrace)}
 		// A new wake has replaced the old one. For streams, it waits until the old request has ended. For ready runs it does
-		// not, because that request stays open while the host works.
+		// not, because that request stays open while the host works. graceEnd becomes zero, so it does not hold the new wake back.
 		case d.wakeID != s.WakeID && (!d.busy || forRuns): // the number of failures stays: it is the same receiver
 			*d = delivery{wakeID: s.WakeID, failed: d.failed, notBefore: d.notBefore}
 		}

@@ -73,7 +73,7 @@ func (d deletion) run(c *gin.Context) error {
 		switch {
 		case err != nil:
 			return err
-		// The last round has succeeded, and no new child has appeared: the tree has only the root, which it always has.
+		// The last round has succeeded, and no new child has appeared. find always lists the root, even after its deletion.
 		case deleted && len(tree.generations) == 1:
 			return nil
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// maxKnownCalls is how many calls of earlier turns a scribe remembers.
+// maxKnownCalls is how many calls of earlier turns a [Scribe] remembers.
 const maxKnownCalls = 1000
 
 // Scribe translates the ACP updates of one run into AG-UI events. It keeps track of the open message, and of the tool calls of the
@@ -29,7 +29,7 @@ type Scribe struct {
 	stopped       bool  // the user has stopped the turn
 	used          usage // the sum of what the chunks of the turn have reported. Qwen Code reports its tokens only there
 
-	broken   bool            // the agent has reported an error outside its response
+	broken   bool            // the agent has reported an error outside its response: see readCodexStatus
 	lastText json.RawMessage // the last chunk, which then describes the error
 }
 

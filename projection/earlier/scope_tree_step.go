@@ -17,21 +17,22 @@ type stepCall struct {
 	parent  *scope         // the scope that has called it
 	inner   scope          // the scope of its own function
 
-	called     moment
-	begun      bool // it has a begin record
-	isRequired bool // it has a begin record that is not optional
-	afterThrow bool // the function that has called it had thrown already
-	isWait     bool // it waits until a time
+	called     moment // when the scope's function has called it
+	begun      bool   // it has a begin record
+	isRequired bool   // it has a begin record that is not optional
+	afterThrow bool   // the function that has called it had thrown already
+	isWait     bool   // it waits until a time
 
 	ended           moment
 	failures        []*retryRecord // cancels and interruptions count, too
 	result          *retryRecord   // it has finished with this record
 	hasFinishedStep bool           // it or a step inside it has finished
-	inherited       bool           // it is a tool that has failed in an earlier attempt of its scope
+	inherited       bool           // it is a tool that has failed in an earlier attempt of its scope: see resetForAttempt
 
-	// These are set only with the newest rules for retries, which look at cancels and races: see [event.RetryNote.ByCancel].
+	// These are set only if the retry has [event.RetryNote.ByCancel], and so looks at cancels and races. cancelled_steps.go
+	// sets the first two, and scope_tree.go the others.
 	cancel         *retryRecord // the record that says that the program has cancelled it
-	cancelledAfter *stepCall    // the last outcome that the function had got then, or nil
+	cancelledAfter *stepCall    // the step whose outcome the function had got last before the cancel, or nil
 	lostTo         *stepCall    // the step to which it has lost a race
 	awaitable      bool         // the program can still wait for it, although it has lost
 }
@@ -52,7 +53,7 @@ func (c *stepCall) applyBegin(rec *retryRecord, position int) {
 	c.begun = true
 	c.isWait = c.isWait || rec.isWait
 	if c.isRequired {
-		return // a further attempt
+		return // this is a further attempt, so an earlier begin record has the moment of the call
 	}
 	c.called = c.parent.momentAt(position)
 	// The record can say itself how many outcomes the scope's function had got. Otherwise seen is -1.

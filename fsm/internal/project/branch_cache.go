@@ -167,7 +167,7 @@ func (b *cachedBranch) continuation(later []*state.RunRead, id event.RunID) []*s
 	if b.missing != "" && slices.ContainsFunc(b.runs, func(r projection.ThreadRun) bool { return r.RunID == b.missing }) {
 		return nil
 	}
-	// Go back from the run id through its predecessors. With true, these are not only the parents that runs name: see branch.go.
+	// Go back from the run id through its predecessors. true applies all rules of branch.go, and false would follow only parents.
 	chain, _ := chainTo(later, id, true)
 	chain = runsInHistory(chain, id)
 	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]

@@ -64,6 +64,7 @@ func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead,
 		if i == len(runs)-1 {
 			end = to
 		}
+		// The run begins here, so tell the fold its id and its number in the thread. Ordinals count from 0, and numbers from 1.
 		if from == 0 {
 			projection.BeginRun(f.fold, runs[i].Run.ID)
 			projection.NumberRun(f.fold, uint64(runs[i].Run.Ordinal)+1)

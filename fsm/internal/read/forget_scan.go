@@ -24,7 +24,7 @@ type forgetSearch struct {
 
 	mu      sync.Mutex
 	store   *stored.Store
-	afterMs int64 // the configured time (ForgetAfterMs) for which wake was computed
+	afterMs int64 // the configured time (ForgetAfterMs) for which nextPassAt was computed
 	// names and threads are the keys at which the pass continues. They are nil when their part is complete.
 	names, threads []byte
 	nextPassAt     event.Time // when the next pass must begin
@@ -93,15 +93,15 @@ type forgetStep struct {
 	limit      int
 
 	due  []event.Command
-	wake event.Time
+	wake event.Time // when the next pass must begin. The step lowers it, and it then becomes forgetSearch.nextPassAt
 }
 
 // propose adds a verdict. It also requests another pass, because the verdict can be lost, and because other ids can have
 // waited for this one.
 func (p *forgetStep) propose(c event.Command) { p.due, p.wake = append(p.due, c), p.meta.Now }
 
-// names checks the ids of runs from a key on. It returns the key at which the next step continues. The step ends after maxChecked
-// ids, or after p.limit tombstones that are due.
+// names checks the ids of runs from a key on, and adds verdicts to p.due. It returns the key at which the next step continues.
+// The step ends after maxChecked ids, or after p.limit tombstones that are due.
 func (p *forgetStep) names(from []byte) (next []byte, err error) {
 	seen, dueSeen := 0, 0
 	return p.tombstones.EachName(from, func(id event.RunID, n stored.NameEntry) (bool, error) {
@@ -115,7 +115,7 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 			p.wake = min(p.wake, at)
 			return true, nil
 		}
-		// The tombstone is due, but something may still need the id. Then a pass checks it again after searchAgain at the latest.
+		// The tombstone is due, but something may still need the id. So the next pass must begin within the time searchAgain.
 		dueSeen++
 		free, err := p.isFree(id)
 		if p.wake = min(p.wake, p.meta.Now+event.Time(searchAgain.Milliseconds())); free {
@@ -129,6 +129,7 @@ func (p *forgetStep) names(from []byte) (next []byte, err error) {
 // [state.Forgettable]. The other reasons to keep an id come from runs and calls that existed before the deletion, so they
 // cannot arise between this check and Apply.
 func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
+	// Another run still refers to the id: as its parent, or as the beginning of its own id, as a child does.
 	if p.tombstones.HasDescendant(id) {
 		return false, nil
 	}
@@ -144,8 +145,8 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 	return free, err
 }
 
-// threads checks the positions of deleted runs in threads, from a key on. It returns the key at which the next step continues.
-// "Place" in the names below means such a position.
+// threads checks the positions of deleted runs in threads, from a key on, and adds verdicts to p.due. It returns the key at which
+// the next step continues. "Place" in the names below means such a position.
 func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 	// Apply checks MaxForgottenPlaces positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePlaces].
 	const perVerdict = event.MaxForgottenPlaces - 1

@@ -35,13 +35,14 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 	if !event.IsCallThread(event.ThreadID(id)) {
 		return false, nil
 	}
-	// Each run in the caller's thread that is open or waits for a decision can repeat the call.
+	// The call can be repeated by each unfinished run in the caller's thread: one that is open, or waits for a decision.
 	thread := event.CallerThread(event.ThreadID(id))
+	// The check for retention can list these runs. It needs the thread's interrupts, and the time to tell which are still open.
 	callers, err := retentionCheck{s, s.LoadInterrupts, s.ClockLocked().TimeOfDay()}.unfinished(thread)
 	if err != nil {
 		return false, err
 	}
-	// If the thread's last turn has failed, a retry of it can make the call too.
+	// If the newest run that a host has seen there has failed, a retry of it can make the call too.
 	last, err := lastTurn(s, thread)
 	if last != nil && last.Failed() {
 		callers = append(callers, last)
@@ -59,7 +60,7 @@ func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, er
 func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 	t, err := s.FindThread(thread)
 	// Go back from the newest position, past the runs that never got a host, and those that are queued or were skipped (Unheard).
-	// Give up after maxScannedRuns positions, and return nil.
+	// Stop at a deleted run, for which findAt returns nil. Give up after maxScannedRuns positions, and return nil.
 	for n := t.Next; n > t.First && t.Next-n <= maxScannedRuns; n-- {
 		if r, err := findAt(s, thread, n-1); r == nil || !IsUnclaimedMessage(r) && !r.Dispatch.Unheard() {
 			return r, err
@@ -73,6 +74,7 @@ func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
 func BeganBefore(s *State, work event.RunID, other stored.StreamID) (bool, error) {
 	began, err := s.FindName(work)
 	if errors.Is(err, event.ErrRunNotFound) {
+		// No run has this id. The first run can have been forgotten only if the cluster has ever forgotten an id.
 		return hasForgotten(s), nil
 	}
 	return began.SID.Order() < other.Order(), err

@@ -31,9 +31,13 @@ func (c *claimsCmd) Validate() error {
 	return requirePositive("runs", c.Runs, "starts", c.Starts, "writers", c.Writers, "duration", int(c.Duration))
 }
 
-// claimsPoint has the results of one cluster. Beside names its other runs. Start is the median time from the creation of a run
-// until an idle host has it, and Append that of one append. The memory is the growth for each of the other runs. The CPU is in
-// cores, while no requests come.
+// claimsPoint has the results of one cluster:
+//
+//   - Beside names its other runs.
+//   - Start is the median time from the creation of a run until an idle host has it, and Append that of one append. The
+//     column RATIO is Start divided by Append.
+//   - The memory is the growth for each of the other runs.
+//   - The CPU is in cores, while no requests come.
 type claimsPoint struct {
 	Beside         string        `json:"beside"`
 	Start          time.Duration `json:"startP50Ns"`

@@ -84,8 +84,8 @@ type locationWatch struct {
 	firstProblem, lastProblem time.Time
 }
 
-// worthWaiting takes the present state of the location. It returns false if the location is done, if it needs an operator, or
-// if it has had problems for longer than timeout.
+// worthWaiting records the present state of the location in w. It returns false if the location is done, if it needs an
+// operator, or if it has had problems for longer than timeout.
 func (w *locationWatch) worthWaiting(p event.ErasureProgress, now time.Time, timeout time.Duration) bool {
 	w.last = p
 	switch p.State {
