@@ -11,6 +11,7 @@ import (
 //   - The takeover window is how long a run can wait for a host before the cluster ends it. A [windowPause] stops that time,
 //     so that a run is not ended only because a setting holds it back.
 //   - An [offer] is a run that a claim, a host's request for work, can get.
+//   - [readyRuns] (rr) knows the runs that wait for a host. It embeds [agents], and so has the fields below.
 //   - An agent is dirty if a claim may now get one of its runs that it could not get before.
 
 // agents has the settings of agents, the slots that each agent uses, and the window pauses that follow from both.
@@ -19,7 +20,7 @@ type agents struct {
 	slots    places.Count
 
 	pauseOfAll       windowPause
-	pauseOfUnoffered windowPause                      // for runs without an offer. It follows the settings of the agent ""
+	pauseOfUnoffered windowPause                      // for runs without an offer. They count as runs of the unnamed agent, ""
 	agentPauses      map[event.AgentName]*windowPause // the agent is paused, keeps runs waiting, or has no free slot
 }
 
@@ -37,7 +38,7 @@ func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
 	rr.windowPauses.set(&rr.pauseOfUnoffered, settings.Of("").Paused, 0)
 	for agent := range settings.Named {
 		if rr.agentPauses[agent] == nil {
-			rr.agentPauses[agent] = &windowPause{until: never} // it has not begun
+			rr.agentPauses[agent] = &windowPause{until: never} // never means that the pause has never begun, not that it never ends
 		}
 	}
 	for agent := range rr.agentPauses {
@@ -71,8 +72,8 @@ func (a *agents) pauseOf(it *leaseItem) *windowPause {
 	return &a.pauseOfAll
 }
 
-// count changes how a run counts in the slots of its agent. It does not change the order in which tenants get hosts: see
-// [readyRuns.recount].
+// count changes the state in which a run is counted for the slots of its agent: absent, ready, or on a host. It does not change
+// the order in which tenants get hosts: see [readyRuns.recount].
 func (rr *readyRuns) count(o *offer, state places.State) {
 	rr.slots.Move(o.run(), o.counted, state)
 	o.counted = state
@@ -98,6 +99,7 @@ func (rr *readyRuns) recount(o *offer, state places.State) {
 // The cluster sees a wait only if a run has called a child. It cannot help a run that waits for another run in a different way.
 func (rr *readyRuns) breakDeadlock() {
 	gate := rr.gate()
+	// The first kind. slotHolders are the agent's ready runs that hold a slot of a concurrency limit.
 	for agent, all := range rr.byAgent {
 		if gate.Free(agent) > 0 {
 			continue
@@ -108,7 +110,7 @@ func (rr *readyRuns) breakDeadlock() {
 			}
 		}
 	}
-	// Only agents with their own settings are in agentPauses. It takes two of them to wait for each other.
+	// The second kind takes two agents with their own settings. agentPauses has an entry for each such agent.
 	if len(rr.agentPauses) < 2 {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 type stepHistory struct {
 	begins              int           // the number of start records
 	betweenAttempts     bool          // no attempt is open: the last one has failed, and another one follows
-	cutOffEarlier       bool          // its last attempt was cut off, and then the step around it has tried again
+	cutOffEarlier       bool          // it was cut off in an earlier attempt of the step around it, and has not begun since
 	failures            int           // of the attempts after which another one followed
 	failuresBeforeRetry int           // those failures that were before a retry of the run. They use up no attempts
 	lastError           *record       // the last of those failures
@@ -37,9 +37,9 @@ func (p stepHistory) called() bool { return p.begins > 0 || p.outcome != nil }
 // cutOff reports whether a step without an outcome has an attempt, or a wait, that has begun and not ended.
 func (p stepHistory) cutOff() bool { return p.begins > 0 && !p.betweenAttempts }
 
-// following is for a step that continues one of an earlier run, such as a tool that a failed run has begun after the same
-// approval. It returns p with the attempts of that run, whose history is before. Until this run begins an attempt of its own, the
-// step is in the state in which that run has left it.
+// following returns p with the attempts of an earlier run added. before is the step's history in that run. For example, a run
+// begins an approved tool and fails, and the next run resumes the same approval. Until the new run begins an attempt of its own,
+// the step is in the state in which the earlier run has left it.
 func (p stepHistory) following(before stepHistory) stepHistory {
 	if p.begins == 0 {
 		p.betweenAttempts, p.cutOffEarlier, p.lastError = before.betweenAttempts, before.cutOffEarlier, before.lastError
@@ -86,7 +86,7 @@ func newStepHistories() stepHistories {
 func prefixOf(name string) string { return name[:strings.LastIndex(name, "/")+1] }
 
 // add adds a record of a step. at is its offset. after is the time between the first record that its host has stored in the
-// scope and this record. Both are 0 for a record of this host or of another run.
+// scope and this record. Only the records of this run's earlier hosts have these two values. For others, callers pass 0.
 func (hs stepHistories) add(r *record, at event.Offset, after time.Duration) {
 	name := r.name()
 	p := hs.steps[name]
@@ -103,8 +103,8 @@ func (hs stepHistories) add(r *record, at event.Offset, after time.Duration) {
 		p.after, hs.listed[name] = after, true
 	}
 	if r.Begin != "" {
-		// Keep the longest time that any host has needed to reach the step. r.Ms is that time as a host has measured it in its
-		// replay.
+		// Keep the longest time that any host has needed to reach the step. A host that has replayed the scope measures that
+		// time itself, and stores it in r.Ms if it is a second or more.
 		p.after = max(p.after, after, time.Duration(r.Ms)*time.Millisecond)
 	}
 	p.add(r)

@@ -145,8 +145,7 @@ func printTranscript(w io.Writer, messages []client.Message) {
 		}
 		if text := m.Text(); text != "" {
 			fmt.Fprintln(w, cli.Indent(cli.Printable(text)))
-			// The content of an activity is a JSON object.
-		} else if len(m.Content) > 0 && m.Content[0] == '{' {
+		} else if len(m.Content) > 0 && m.Content[0] == '{' { // an activity: its content is a JSON object
 			fmt.Fprintln(w, cli.Indent(cli.Printable(string(m.Content))))
 		}
 		for _, call := range m.ToolCalls {

@@ -18,16 +18,19 @@ import (
 // appended (VerdictAppend), or lacks it at a position where nothing can be inserted (VerdictLacking).
 //
 // a.ahead buffers the stored events that the replay has not reproduced yet: the strict ones in order, and for each message or
-// tool call its text. A "bound" marks the position of an event in such a text. For example, TEXT_MESSAGE_END is a bound in the
-// text of its message, and no delta may pass it.
+// tool call its text. A text is a list of segments, each a stored delta or a "bound". A bound marks the position of an event in
+// the text. For example, TEXT_MESSAGE_END is a bound in the text of its message, and no delta may pass it.
 //
 // a.ready has the replayed events that the log lacks. Once it has one, the log's end was reached, and no more records are read.
+//
+// a.matched counts the stored events that the replay has reproduced, and a.lacking the events with VerdictLacking.
 
 // match finds an item in the log, or adds it to the ready items.
 func (a *Aligner) match(ctx context.Context, it *item) (Verdict, error) {
 	switch {
 	case it.class == classLive:
 		return a.matchLive(ctx, it)
+	// matchStrict sets strictMatched. After that, only the item's delta is left to compare.
 	case it.class == classStrict && !it.strictMatched:
 		return a.matchStrict(ctx, it)
 	case len(it.text) == 0:
@@ -60,7 +63,8 @@ func (a *Aligner) append(it *item) (Verdict, error) {
 // endsUnreachedStream reports whether appending the item would end a chunk stream (a text that is sent as *_CHUNK events) that
 // is open in the log, but that the item does not end in the replay. That stream could then not continue.
 func (a *Aligner) endsUnreachedStream(it *item) bool {
-	// Try the event on a copy of the log's tracker, and compare what it closes there with what it has closed in the replay.
+	// Try the event on a copy of the log's tracker, and compare what it closes there with what it has closed in the replay. take
+	// fills in there.closes. lane is the event's subagent.
 	chunks := chunkTracker{open: slices.Clone(a.ahead.chunks.open)}
 	there := item{typ: it.typ, fields: it.fields, lane: it.lane}
 	chunks.take(&there)
@@ -79,6 +83,7 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 	for len(ahead.strict) == 0 {
 		var read *item
 		var err error
+		// If events wait in a.ready, the log's end was reached. read then stays nil, as it does if readNext finds the end.
 		if len(a.ready) == 0 {
 			if read, err = a.readNext(ctx, it); err != nil {
 				return 0, err
@@ -87,11 +92,11 @@ func (a *Aligner) matchStrict(ctx context.Context, it *item) (Verdict, error) {
 		if read != nil {
 			continue
 		}
-		// The log has no further strict event, so this one is new. Buffered live events that the replay has left out are
-		// forgotten (passLive).
+		// The log has no further strict event, so this one is new.
 		if err := a.checkTextBefore(it, it); err != nil {
 			return 0, err
 		}
+		// Forget all buffered live events: the replay has left them out.
 		a.passLive(math.MaxUint64)
 		return a.append(it)
 	}
@@ -179,6 +184,7 @@ func (a *Aligner) matchDelta(ctx context.Context, it *item) (Verdict, error) {
 		}
 		var read *item
 		var err error
+		// As in matchStrict, read stays nil at the log's end.
 		if len(a.ready) == 0 {
 			if read, err = a.readNext(ctx, it); err != nil {
 				return 0, err

@@ -13,8 +13,8 @@ import (
 )
 
 // Feed is a response of server-sent events or lines that continues until its reader disconnects. It holds what
-// all such responses have in common. A feed is only woken and then reads by itself, so nothing is queued for a
-// reader.
+// all such responses have in common. Its Watch only signals that something has changed. The feed then reads the new events
+// itself, so nothing is queued for a slow reader. The embedded [Writer] has the request (C) and the node's [Live].
 type Feed struct {
 	Writer
 	SSE    bool

@@ -12,6 +12,9 @@ import (
 
 // A retry is a new run that continues failed runs, its "chain". Its host replays their step records, so finished steps do not run
 // again. A record that is left out makes its step run again. This file has the entry points, which plan a retry and return its records.
+//
+// A retry's "note" ([event.RetryNote]) has its options, and says which rules it follows. The flag ByCancel is set for retries
+// that were created at [event.LevelCancelCauses] or later. Their rules also look at cancelled steps and at races.
 // doc.go lists the rules for that, and the files that apply them.
 
 // Retried returns what a retry continues. chain has the failed runs before it, the oldest first.
@@ -29,14 +32,14 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(history.calls), Results: sortedIDs(history.results)}
 	for i, rec := range history.records {
 		content := withoutUsage(scan.Member(contents.events[eventRef{rec.run, rec.offset}], "event"))
-		// ByCancel says that the retry was created under the newest rules (from level 16 on). Older retries must keep the records
-		// with which they began, so they get neither of the next two fields. "ms" is how long the host has needed for the step.
+		// "ms" is how long the host has needed to reach the record in its scope. A retry without ByCancel must keep the records
+		// with which it began, so it gets neither "ms" nor "turn".
 		if history.note.ByCancel {
 			content = withElapsedMs(content, rec.elapsedMs)
 		}
 		// An optional record is of a step that the agent need not call again. Hosts hand over the results of such steps in
-		// the order of "turn". A record after the step to which a retry has gone back (behindCut) only counts as an attempt,
-		// and gets no turn.
+		// the order of "turn". A user can also retry from an earlier step (note.From). The start records from there on (behindCut)
+		// only count as attempts, and get no turn.
 		if history.note.ByCancel && rec.optional && !rec.behindCut {
 			content = withNumber(content, "turn", int64(i))
 		}
@@ -81,7 +84,7 @@ func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (pla
 		plan.Leftover.Messages = sortedIDs(history.allMessages)
 	}
 	plan.Input = history.inputOfRetry(id, chain[len(chain)-1].ID)
-	// Only the newest rules (ByCancel) report the steps that keep their outcome by a guess (Doubts), and those that go on.
+	// Doubts are the steps whose outcome the retry keeps only by a guess. Continued are the steps that it runs again or resumes.
 	if note.ByCancel {
 		plan.Doubts, plan.Continued = history.plan.report.doubts, history.plan.report.continued
 	}
@@ -91,7 +94,8 @@ func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (pla
 // readChainToPlan is [readChain] for a retry that does not exist yet. It also checks that the records are not too large for a host.
 func readChainToPlan(log Log, chain []*Run, note event.RetryNote) (*chainHistory, error) {
 	history, err := readChain(log, chain, note)
-	// Only the excerpt gives the exact size. It counts an event once for each use, so it can be twice as large as all events.
+	// history.bytes counts each event once. The excerpt, which is what a host would get, counts an event once for each use, and
+	// so can be twice as large. So above half the limit, read the excerpt only to see whether it fails with errTooLarge.
 	if err == nil && history.bytes > MaxBytes/2 {
 		_, err = history.excerpt(log)
 	}
@@ -134,6 +138,7 @@ func withoutUsage(content []byte) json.RawMessage {
 		switch name {
 		case "usage":
 			return nil
+		// A record can have a list of JSON objects, "notes", which is unrelated to the retry's note. Drop those with a usage.
 		case "notes":
 			kept, notes := []byte("["), scan.Elements(value)
 			for note, ok := notes.Next(); ok; note, ok = notes.Next() {

@@ -63,13 +63,14 @@ func agentScope(records []*retryRecord, note event.RetryNote) *scope {
 			continue
 		}
 		step.applyWithCancels(rec, position)
-		// The record says that the step has lost a race. A record after the cut of a retry counts only as an attempt.
+		// Remember that the step has lost a race. That does not count if a retry from an earlier step has undone the record
+		// (behindCut): see [event.RetryNote.From].
 		if rec.loss.winner != "" && !rec.behindCut {
 			losses[step] = rec.loss
 		}
 	}
 	// Link each loser to the winner in its scope. awaitable says that the program can still wait for the loser.
-	for loser, loss := range losses { // in any order: each step has its own
+	for loser, loss := range losses { // the order does not matter: each iteration changes only its loser
 		loser.lostTo, loser.awaitable = loser.parent.byName[loss.winner], loss.awaitable
 	}
 	return agent
@@ -89,7 +90,8 @@ func (s *scope) addRecord(rec *retryRecord) *stepCall {
 	return step
 }
 
-// pathTo returns the steps around a step of the agent, and that step at the end. It adds those that are new.
+// pathTo adds a step, and the steps around it, to the tree if they are new. It returns them, the outermost first and the named
+// step last. s is the agent's scope.
 func (s *scope) pathTo(name string) (path []*stepCall) {
 	if outer := scopeOf(name); outer != "" && len(outer) < maxNameBytes {
 		path = s.pathTo(outer)
@@ -113,10 +115,12 @@ func (s *scope) resetForAttempt() {
 	*s = scope{byName: map[string]*stepCall{}}
 	for _, c := range calls {
 		if isToolStep(c.name) && c.failed() {
-			// Keep only the failure. inherited marks it as one of an earlier attempt.
+			// Keep only the failure. inherited marks it as one of an earlier attempt. ended.results becomes 0, because the new
+			// attempt counts its outcomes from the start.
 			*c = stepCall{name: c.name, parent: s, inner: c.inner, failures: c.failures, ended: moment{position: c.ended.position}, inherited: true}
 		} else {
 			c.inner.resetForAttempt()
+			// Drop a step that has succeeded, or that has no failed tool inside it.
 			if c.result != nil || len(c.inner.calls) == 0 {
 				continue
 			}

@@ -11,10 +11,10 @@ import (
 // A transcript shows a model's reply as several messages, and lacks what only that model understands, such as signatures. This file
 // replaces those messages by the original reply from the step record, an [Answer], unless they were edited since. That is "restoring".
 //
-// A group is a message with its tool calls, and an exchange is one call with its result. The "pieces" of a reply are its objects in the
+// A group is a message with its tool calls, and an exchange is one call with its result. The "pieces" of a reply are its objects
+// in the provider's format, such as content blocks. A built-in tool is one that the provider defines, such as a web search.
 // An activity is a message of AG-UI with the role "activity", such as a generated picture. Chat Completions and Responses are two
 // APIs of OpenAI.
-// provider's format, such as content blocks. A built-in tool is one that the provider defines, such as a web search.
 
 // originalReply is a reply that replaces its messages. The exchanges of its group are its function calls, in their order.
 //
@@ -159,7 +159,8 @@ func withoutSpaces(body []byte) string {
 	}, text(quoted(body)))
 }
 
-// restoreIDs gives the calls of the replies the ids of their provider, as far as these are unique.
+// restoreIDs changes the calls of the restored replies in place: each gets back the id that its provider gave it. A call keeps
+// the transcript's id if the provider's id is empty, or if an earlier call uses it.
 func (f formatSpec) restoreIDs(groups []messageGroup) {
 	used := map[string]bool{"": true}
 	for _, g := range groups {

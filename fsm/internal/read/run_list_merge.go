@@ -10,8 +10,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A list of runs has two sources, both sorted by stream id: the runs in Badger, and the runs that have changed in memory since the last
-// flush. This file merges them. If both have a run, the one in memory counts. [newLister] has prepared the sources.
+// A list of runs has two sources: the runs in Badger, and the runs that have changed in memory since the last flush. Both are
+// sorted by stream id (sid), a run's internal id, and so in order of creation. This file merges them. If both have a run, the
+// one in memory counts. [newLister] has prepared the sources.
+//
+// The cursor, l.after, is the last run that was visited in Badger. The "period" of a query is the range of creation times that
+// it asks for, and l.end is the side of that range at which the iteration ends.
 //
 // The candidates in Badger come in one of two ways:
 //
@@ -19,12 +23,12 @@ import (
 //     also contains each run's head, its stored state. With any other index, the head must be looked up.
 //   - From l.sids, a list of stream ids, if l.listed is set.
 
-// each calls f with the runs after the cursor until f returns false. This can include runs in memory that the index
-// would not list, so f must check each run.
+// each calls f with the runs after the cursor until f returns false, and moves the cursor on. f can also get runs in memory
+// that the index would not list, so it must check each run.
 func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 	m := runMerge{lister: l, yield: f}
 	m.walkIndex(ctx)
-	for _, sid := range l.sids { // these were listed from the beginning, or by walkIndex
+	for _, sid := range l.sids { // newLister has set these, or walkIndex when it gave up the walk
 		if !m.visitStored(ctx, sid, nil) {
 			break
 		}
@@ -59,6 +63,7 @@ func (m *runMerge) walkIndex(ctx context.Context) {
 	for ; !m.listed && m.err == nil; allowance *= 4 {
 		m.skipsLeft = allowance
 		m.walk(func(sid stored.StreamID, head *badger.Item) bool { return m.visitStored(ctx, sid, head) })
+		// If skips are left, the walk has not used up its allowance: it has reached the end of the index.
 		if m.isOver() || m.skipsLeft > 0 {
 			return
 		}

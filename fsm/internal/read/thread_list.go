@@ -20,6 +20,8 @@ import (
 // The list of threads, by their latest activity. The position of a thread in the list is a [stored.ActiveAt]: that time, and the
 // hash of its id. A page merges two sources. Badger has an index of all threads by activity. Memory has the newer positions of
 // the threads with open runs, and of those that have changed since the last flush (in the overlays).
+//
+// A root thread is one that is not the thread of a child run.
 
 // Threads lists the threads that have runs and whose ids begin with prefix. The thread with the latest activity comes
 // first. For a thread with an open run, this is the latest event of that run. For other threads, it is the latest
@@ -30,8 +32,9 @@ func (rd *ThreadReader) Threads(ctx context.Context, prefix string, limit int, c
 	return rd.FilterThreads(ctx, event.ThreadFilter{Prefix: prefix}, limit, cursor)
 }
 
-// read returns the page, and the cursor of the next one.
+// read fills the page, and returns it with the cursor of the next one. It repeats [threadLister.gather] until that succeeds.
 func (l *threadLister) read(ctx context.Context, s *state.State) (page []event.ThreadSummary, next string, err error) {
+	// most is how many threads to read from Badger. One more than the page shows whether another page follows.
 	for most := l.limit + 1; ; {
 		enough, err := l.gather(ctx, s, most)
 		switch {
@@ -59,7 +62,7 @@ type threadLister struct {
 	limit  int
 	after  *stored.ActiveAt        // nil: from the first thread
 	among  map[event.ThreadID]bool // only these threads; nil: all
-	roots  bool                    // the threads of children are not wanted. The page can still have some
+	roots  bool                    // only root threads are wanted. This only saves work: the page can still have others
 
 	// A list with a prefix first reads all threads in order of activity, because the wanted ones are often among the newest.
 	// When it has skipped too many, it looks up all threads with the prefix by their ids, and sorts them. So the cost does not
@@ -92,8 +95,8 @@ func (l *threadLister) matchesID(id event.ThreadID) bool {
 // maxSkippedThreads is how many threads without the prefix a list skips.
 const maxSkippedThreads = 1000
 
-// maxNamedThreads is how many ids a list looks up. If more ids have the prefix, the list reads the threads in order of
-// activity, because that fills a page faster than reading all of these threads.
+// maxNamedThreads is how many threads a list looks up by their ids. If more ids have the prefix, the list reads the threads in
+// order of activity, because that fills a page faster than reading all of these threads.
 const maxNamedThreads = 20_000
 
 var (
@@ -229,7 +232,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 			return nil
 		})
 	}
-	read := make(map[event.ThreadID]stored.ThreadHead)
+	fromDisk := make(map[event.ThreadID]stored.ThreadHead)
 	for _, id := range l.ids {
 		if err == nil {
 			err = ctx.Err()
@@ -241,7 +244,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 		head, found := heads[id]
 		if !found {
 			if head, found, err = stored.FindThread(view.Txn, fp); found {
-				read[id] = head
+				fromDisk[id] = head
 			}
 		}
 		// Live counts the thread's runs. A thread whose runs are all deleted is not listed.
@@ -251,7 +254,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 	}
 	if err == nil && useCache {
 		err = s.Lookup(func() error {
-			for id, head := range read {
+			for id, head := range fromDisk {
 				if s.Latest == view { // otherwise it can be older than what a flush has put into the cache
 					s.Cache.Threads.Add(stored.FingerprintOf(id), head)
 				}
@@ -293,7 +296,7 @@ func (l *threadLister) threadsInMemory(s *state.State) (threads []listedThread, 
 	return threads, nil
 }
 
-// open returns the first threads with open runs.
+// open returns the wanted threads that have open runs, the most recently active first. It stops when it has more than a page.
 func (l *threadLister) open(s *state.State) (threads []listedThread, err error) {
 	skipped, first := 0, s.OpenRuns.Recent.Front()
 	if l.roots {

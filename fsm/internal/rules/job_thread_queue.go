@@ -16,7 +16,9 @@ import (
 // In stored names, an "answer" is a decision on an interrupt, and the "asker" (AskedBy) is the run that raised the interrupt. The
 // option Interrupt of a new run is unrelated: it cancels the older runs of the thread.
 //
-// This file also gives a new run its dispatch, which is its state in the scheduler, with what it inherits from the run that it resumes.
+// This file also gives a new run its dispatch, which is its state in the scheduler. A run that resumes an interrupt inherits four
+// parts of it: the agent, the concurrency limit, the job options (such as the priority), and the caller, which is the run that
+// has called it as a child.
 
 // checkQueue refuses a run for which the queue of its thread has no room.
 func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
@@ -127,7 +129,7 @@ func interruptThread(tx *transaction, r *stored.Run) error {
 // although it is newer. So B has had its turn, and waits again, for the end of C (Await.Retry). When C ends, B continues here.
 func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	open := tx.state.OpenRuns.InThread(thread)
-	// Nothing is to do if the oldest run is not queued, and either waits for no retry, or its retry is still open.
+	// Continue in only two cases: the oldest run is queued, or it waits for a retry that has now ended.
 	if len(open) == 0 || !open[0].Queued() && (!open[0].Await().Retry || waitsForLaterRetry(tx, open)) {
 		return nil
 	}
@@ -135,7 +137,7 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	if err != nil {
 		return err
 	}
-	tx.changes.Relabel(r) // the index finds runs by their agent, and dismissInterrupts can change r's agent
+	tx.changes.Relabel(r) // dismissInterrupts can change the agent of r, so note the old entries of the index for removal
 	d := *r.Dispatch
 	if err := dismissInterrupts(tx, r, &d); err != nil {
 		return err
@@ -150,7 +152,10 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 
 // dismissInterrupts is called when the queued run r gets its turn. It cancels the interrupts that were raised, or have opened again,
 // since r was created: the user has sent a message instead of a decision. No event records these cancellations, so they are not undone
-// if r fails. If a child run has raised the interrupt, r continues that child's call, so r's dispatch d gets the caller.
+// if r fails.
+//
+// It can also change d, the new dispatch of r. If the interrupted run is a child, its caller still waits for a result. r then
+// takes the child's place, and inherits its dispatch.
 func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error {
 	pending, err := pendingInterrupts(tx, r.Thread)
 	if err != nil || len(pending) == 0 {

@@ -137,6 +137,7 @@ func (d *scenario) startHostUntilStep(ctx context.Context, r demoRun, name, step
 // nobodyTakesOver shows a host that is killed. The cluster ends the run, and the thread continues with a new
 // run.
 func (d *scenario) nobodyTakesOver(ctx context.Context) error {
+	// The takeover window is 0, so the cluster ends the run as soon as its lease has expired.
 	r := demoRun{id: "killed", thread: "talk"}
 	d.heading("A host is killed in the middle of a tool call, and nobody takes over")
 	a, err := d.startHostUntilStep(ctx, r, "host A", didTool)
@@ -153,6 +154,7 @@ func (d *scenario) nobodyTakesOver(ctx context.Context) error {
 		return err
 	}
 	d.heading("The next turn of the same thread")
+	// With next: true, the host replies to the script's second user message.
 	next := demoRun{id: "next", thread: "talk", next: true}
 	b, err := d.host(ctx, "host B", next)
 	if err != nil {
