@@ -18,6 +18,8 @@ import (
 //   - It moves the runs that can still be read to a new pack.
 //   - It erases deleted runs, which means that their bytes leave the bucket. Normally a pack with deleted runs (a stale pack)
 //     is replaced by a new one. But a damaged pack must stay, so the deleted runs in it are overwritten with zeros.
+//
+// The functions are methods of [session], which runs the leader's background jobs for the bucket.
 
 // repairDamaged checks the packs that seem damaged. Their runs move to new packs if they can still be read.
 func (s *session) repairDamaged(ctx context.Context) error {
@@ -39,14 +41,14 @@ func (s *session) repairPack(ctx context.Context, id event.PackID) error {
 	case err == nil:
 		s.logger.Info("a pack of the archive is intact again", "pack", packPath(id))
 		s.clearDamaged(id)
-		// The pack's tables may have been deleted. The signal starts a comparison with a listing of the bucket, which writes
-		// them again.
+		// The pack's tables may have been deleted. s.leftovers starts a round of maintenance, which compares the state with a
+		// listing of the bucket and writes missing tables again.
 		signal(s.leftovers)
 	}
 	return err
 }
 
-// checkPack compares a pack in the bucket with its checksum in the state.
+// checkPack compares a pack in the bucket with its checksum in the state. It also returns nil if the state has no such pack.
 func (s *session) checkPack(ctx context.Context, id event.PackID) error {
 	pack, err := s.State.Pack(id)
 	if pack == nil {
@@ -69,8 +71,9 @@ func (s *session) checkPack(ctx context.Context, id event.PackID) error {
 func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased uint64) (left []fsm.Pack, first error) {
 	a := s.State.Archive()
 	for _, pack := range stale {
-		// Erasable returns the index up to which deletions count as erased, given the time of the oldest stale pack (0: none). If the
-		// result is lower with this pack than without it, the pack delays an erasure. RetiredAt is 0 while a pack still has runs.
+		// Erasable returns the log index up to which deleted content has left the archive. The first call takes this pack into
+		// account, and the second assumes that no pack is stale (0). So if the first is lower, the pack delays an erasure.
+		// RetiredAt is 0 while a pack still has runs.
 		if pack.RetiredAt == 0 && s.isDamaged(pack.ID) && a.Erasable(erased, pack.StaleSince) < a.Erasable(erased, 0) {
 			err := s.zeroDeletedRuns(ctx, &pack)
 			if err == nil {
@@ -90,6 +93,7 @@ func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased u
 // its check, and nodes that have local copies of these runs do not drop them. An operator can also still put the original object
 // back. Copying the damaged bytes to a new pack would lose both advantages, because the new pack would pass every check.
 func (s *session) zeroDeletedRuns(ctx context.Context, pack *fsm.Pack) error {
+	// needed has the parts of the object that must stay: those of the runs that still point to this pack.
 	needed, err := s.State.PackBlocks(ctx, pack.ID)
 	if err != nil {
 		return err
@@ -110,6 +114,7 @@ func (s *session) zeroDeletedRuns(ctx context.Context, pack *fsm.Pack) error {
 		signal(s.requested)
 		return errors.New("the pack is intact again, and waits to be rewritten")
 	}
+	// Check that this node is still the leader, and the owner of the bucket's folder.
 	if err := s.mayWrite(ctx); err != nil {
 		return err
 	}

@@ -20,11 +20,11 @@ const AskedByKey = "runlog.askedBy"
 // refers to the call that its approver saw. That needs transcripts, which Apply cannot read. So the node sends the version
 // of the thread at its check, and Apply only verifies that this version is not outdated. 0 means no review.
 //
-// Two kinds of events can conflict: decisions, and events that can replace calls ([ListsCalls]). Each kind has its own version
-// of the thread, which grows with what could make its check outdated:
+// Two kinds of events are checked, and each can make the check of the other outdated. So a thread has two versions:
 //
-//   - The version for a decision grows with each event that lists calls, and with each run that ends.
-//   - The version for an event that lists calls grows with the approvals.
+//   - A decision is checked against the calls in the transcript. Its version grows with each event that can replace calls
+//     ([ListsCalls]), and with each run that ends.
+//   - An event that can replace calls is checked against the approved calls. Its version grows with each approval.
 type Review uint64
 
 // ListsCalls reports whether an event can put whole calls into a transcript. These are a MESSAGES_SNAPSHOT, a RUN_STARTED whose
@@ -34,7 +34,8 @@ func ListsCalls(e *Event) bool {
 	return ListsMessages(e) && (e.Header.Type != TypeRunStarted || inputHasCalls(e.Raw))
 }
 
-// ListsMessages is the cheap part of [ListsCalls]: it reads no large event.
+// ListsMessages reports whether an event is of a kind that can put whole messages into a transcript. It is the cheap part of
+// [ListsCalls]: it reads no large event, so it is true for every RUN_STARTED.
 func ListsMessages(e *Event) bool {
 	switch e.Header.Type {
 	case TypeMessagesSnapshot, TypeRunStarted:
@@ -46,6 +47,7 @@ func ListsMessages(e *Event) bool {
 	return takes
 }
 
+// inputHasCalls reports whether a message in the input of a RUN_STARTED has a tool call. bareOf removes the wrapper of [Wrap].
 func inputHasCalls(started []byte) bool {
 	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "messages"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
@@ -126,5 +128,6 @@ func SpellingsOfCall(id string) []string {
 // HasCall reports whether the events that w has checked so far have a call with this id that waits for its result, or a result
 // with this id. A [Walk] checks the events of one run against the grammar of AG-UI.
 func (w *Walk) HasCall(id string) bool {
+	// The walk keeps a call as an open span until its result comes. Of a result, it keeps only a hash of the id.
 	return w.find(SpanToolCall, id) >= 0 || w.used(HashID(spanResult, id))
 }

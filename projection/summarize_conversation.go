@@ -28,14 +28,15 @@ type ShortConversation struct {
 	// signature covers messages that the model no longer gets. This concerns Anthropic's thinking, and a signature of unknown
 	// origin counts as Anthropic's.
 	Older map[string]bool
-	// LastAnswer is the id of the last reply before the summary's event, also if the summary covers it. Only
+	// LastAnswer is the id of the last assistant message before the summary's event, also if the summary covers it. runlog can
+	// add a short reply after the summary, and in OpenAI's format this message shows which fields that reply needs. Only
 	// [SummarizedBranch] sets it.
 	LastAnswer string
 
 	fullTranscript *transcriptFold
 	newerRules     bool        // the newer rules apply: those of [SummarizedBranch], not of [Summarized]
 	runs           []ThreadRun // the runs of the branch; only with the newer rules
-	queued         uint64      // see [ThreadFold.Queued]
+	queued         uint64      // the number of the oldest run that is still queued, or 0: see [ThreadFold.Queued]
 }
 
 // Summarized returns the short conversation of a transcript. Without a summary, it has all messages.
@@ -66,7 +67,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	// not covered, and all[summaryAt+1:] is newer. If the message at the cut is gone, the cut is at the beginning.
 	summaryAt := slices.Index(all, summaryEntry.msg)
 	cut := max(0, slices.Index(all[:summaryAt], firstAfterCut(t)))
-	// Move the cut past instructions, so that they stay before the summary.
+	// Move the cut past instructions, so that they stay before the summary. The loop stops at the summary at the latest.
 	for all[cut].role == roleSystem || all[cut].role == roleDeveloper {
 		cut++
 	}
@@ -77,7 +78,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	rest = slices.DeleteFunc(append(rest, all[cut:summaryAt]...), short.leavesOut)
 	for _, m := range rest {
-		put(&short.Older, decoded(m.id), true)
+		put(&short.Older, decoded(m.id), true) // put creates the map if it is nil
 	}
 	rest = append(rest, all[summaryAt+1:]...)
 	view, summary := newTranscript(), t.summary.asMessages(rest)
@@ -100,11 +101,12 @@ func lastReplyID(msgs []*message) (id string) {
 	return ""
 }
 
-// keepsReasoningMark in the metadata of the summary tells an adapter that the replies after it have lost only signed thinking.
+// keepsReasoningMark is a key in the metadata of the summary. It says that the older replies which follow the summary still have
+// their reasoning, except for signed thinking. Without it, the AI SDK adapter assumes that all their reasoning is gone.
 const keepsReasoningMark = "runlog.keepsReasoning"
 
-// leavesOut reports whether to drop a message that is older than the summary, but that the summary does not replace. It drops
-// previous summaries, and reasoning that a provider could reject.
+// leavesOut is for the older messages that would follow the summary. It reports whether m must be dropped: a previous summary, or
+// reasoning that a provider could reject.
 func (s ShortConversation) leavesOut(m *message) bool {
 	if m.role != roleReasoning {
 		return m.isSummaryActivity()

@@ -15,9 +15,9 @@ import "slices"
 // maxNoteChars is enough room for the note that older messages are left out, in a provider's format.
 const maxNoteChars = 600
 
-// fit returns the groups to keep. A part of the limit is reserved for text that runlog adds, at first enough for any format. If
-// a prompt then loses its newest message, fit tries again with only the reserve that a provider's format needs. If that fails,
-// too, it keeps nothing, because a model would repeat a tool call that it does not see.
+// fit returns the groups to keep. It reserves a part of the limit for the text that runlog adds. The first try reserves
+// explanationChars, which is enough for any format. If a prompt then loses its newest message, the second try reserves only
+// maxNoteChars. If that fails, too, fit keeps nothing, because a model would repeat a tool call that it does not see.
 func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
 	kept := p.fitInto(w, groups, p.MaxChars-explanationChars)
 	if !p.lacksRequiredMessage(w, kept, groups) {
@@ -30,8 +30,9 @@ func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
 	return nil
 }
 
-// lacksRequiredMessage reports whether kept lacks the newest message although it must have it. It must if a host sends the
-// result to a provider as it is ([Packing.ForHost]), unless the run follows older rules ([Packing.OlderRun]).
+// lacksRequiredMessage reports whether kept lacks a newest message that is required. That message is required if a host sends the
+// result to a provider as it is ([Packing.ForHost]). The exception is a run from before this rule ([Packing.OlderRun]): its steps
+// depend on its prompt, so the prompt must stay as it was.
 func (p Packing) lacksRequiredMessage(w envelopeWriter, kept, all []messageGroup) bool {
 	_, isProvider := w.(providerMeasure)
 	return isProvider && p.ForHost && !p.OlderRun && newestID(kept) != newestID(all)
@@ -51,7 +52,7 @@ func (p Packing) fitInto(w envelopeWriter, groups []messageGroup, room int) []me
 	room = roomBesidePinned(w, currentTurn, room)
 	kept := newestThatFit(w, conversation, room)
 	// If kept does not reach back beyond the current turn, the user message that begins the turn is missing, or is the oldest
-	// kept group and may be cut. fitTurn then gives that message room first.
+	// kept group and may be cut. fitTurn then gives that message room first. An OlderRun is from before this rule, too.
 	mayLackUserMessage := len(currentTurn) > 1 && len(kept) <= len(currentTurn)
 	if mayLackUserMessage && !p.OlderRun {
 		kept = fitTurn(w, currentTurn, room)
@@ -93,6 +94,8 @@ func fitTurn(w envelopeWriter, turn []messageGroup, room int) []messageGroup {
 	uncutChars := w.chars(last)
 	readableChars := w.chars(last.cut(minOlderLength))
 	shortestChars := w.chars(last.cut(slices.Min(cutLengths)))
+	// Reserve less and less for the last group, until the user message fits: enough for texts of minOlderLength, then for the
+	// shortest cut, then nothing. The reserve is never more than the whole group needs.
 	for _, reserved := range []int{readableChars, shortestChars, 0} {
 		kept := newestThatFit(w, userMessage, room-min(reserved, uncutChars))
 		if len(kept) > 0 {

@@ -136,6 +136,7 @@ func (l *lessor) begin(lt *leaderTerm) {
 	l.stalls = stallDetector{}
 }
 
+// end makes the core forget the leases of the leader term, and wakes those who wait for a verdict.
 func (l *lessor) end() {
 	l.changes.stop()
 	l.mu.Lock()
@@ -145,7 +146,8 @@ func (l *lessor) end() {
 	l.verdictDone.Notify()
 }
 
-// checkIdle reports whether no time must be counted. The lessor is then idle: it sends no probes until something changes.
+// checkIdle updates the core, and sets l.changes.idle if no time must be counted. It returns that flag. An idle lessor sends no
+// probes until something changes.
 func (l *lessor) checkIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,7 +169,8 @@ func (l *lessor) wakeIfNeeded() {
 // updateCore tells the core how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
 // beyond maxProbeGap does not count, and neither does time in which the core is idle.
 //
-// Passed only lets new leases start at the right moment. Leases get older with Advance, after a probe: see [lessor.step].
+// No lease gets older here. The core uses the time from Passed only as the start of the leases that begin now. Leases get older
+// when [lessor.step] calls Advance, after a probe.
 func (l *lessor) updateCore() {
 	if l.core.Idle() {
 		l.last = time.Now()
@@ -201,7 +204,7 @@ func (l *lessor) step(lt *leaderTerm) {
 	}
 }
 
-// proposeUrgent proposes the verdicts that are due without any wait.
+// proposeUrgent proposes the verdicts that wait for no time, and so need no probe: the cancels of runs without a holder.
 func (l *lessor) proposeUrgent(lt *leaderTerm) {
 	l.mu.Lock()
 	l.updateCore()

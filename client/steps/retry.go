@@ -90,14 +90,15 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 	defer stop()
 	t.cancelledAfter = cancelledAfter
 	for {
-		// The last attempt has failed, on this host or an earlier one. Unless the next one has begun and was cut off, wait until
-		// it is due. clock.stored converts that time from the clock of the host that has stored it.
+		// The last attempt has failed, on this host or an earlier one, so wait until the next one is due. There is no wait if
+		// the next one has already begun and was cut off, for example by a crash.
 		if t.history.failures > 0 && !t.history.cutOff() {
+			// fromRecord converts the due time from the clock of the host that has stored it. park blocks until then.
 			w := &wait{until: t.outer.execution.clock.fromRecord(t.history.until, t.history.stamp), isBackoff: true}
 			err := t.park(ctx, w)
 			w.settle() // tells the goroutine that has ended the wait that this step has moved on
-			// The step's context has ended during the wait, so the last error becomes its outcome. If the work has
-			// stopped, storeFailure stores nothing.
+			// The step's context has ended during the wait. The error of the last attempt becomes the step's outcome, or the
+			// context's cause if there is none. If the host has stopped its work on the run, storeFailure stores nothing.
 			if err != nil && ctx.Err() != nil {
 				r := *cmp.Or(t.history.lastError, &record{})
 				r.Step, r.Error = t.name(), cmp.Or(r.Error, new(context.Cause(ctx).Error()))
@@ -115,7 +116,8 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 		if err != nil || r.Retry == "" {
 			return r, err
 		}
-		// r is a retry record: the attempt has failed, and r has the time of the next one.
+		// r is a retry record: the attempt has failed, and r has the time of the next one. Add the attempt's two records to the
+		// history, so that the next turn of the loop sees what a new host would read from the log.
 		t.history.add(&begin)
 		t.history.add(&r)
 	}
@@ -123,11 +125,13 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 
 // nextAttempt reports whether the step gets another attempt after an error, and how long it waits for it.
 func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay time.Duration, again bool) {
+	// counted leaves out the failures from before a retry of the whole run, so that such a retry gets all attempts again.
 	failures := a.history.counted() + 1
 	// A note is something that the attempt has added to the end of the run, such as an interrupt.
 	interrupted := slices.ContainsFunc(a.inner.allNotes(), func(n note) bool { return n.Interrupt != nil })
 	var notStored bool
-	_ = isolated(func() error { notStored = errors.Is(why, ErrResultNotStored); return nil }) // the methods of an error can panic
+	// isolated turns a panic into an error. User code runs here and below: the methods of why, and the condition of When.
+	_ = isolated(func() error { notStored = errors.Is(why, ErrResultNotStored); return nil })
 	if failures >= r.Attempts || interrupted || notStored || ctx.Err() != nil || a.outer.stopped() != nil {
 		return 0, false
 	}

@@ -78,14 +78,15 @@ func (c Config) run(hostCtx context.Context, h *client.Handle, claimSlot *slot, 
 	ctx, stop := context.WithCancelCause(hostCtx)
 	x := newExecution(hostCtx, c, newRunWriter(ctx, h, stop), claimSlot)
 	defer x.close()
-	// Each of the next four calls starts something now, and returns the function that ends it. They start the timer of a
-	// drain, connect the test clock, connect a crash test, and stop the work when the run is cancelled or lost.
-	defer x.limitDrain()()
-	defer x.followSkips(h, claimSlot)()
-	defer x.attachProbe()()
+	// The next four lines each start something now, and defer only the function that ends it.
+	defer x.limitDrain()()             // stops the work when a drain has used up its time
+	defer x.followSkips(h, claimSlot)() // lets the run's clock follow when a test skips time
+	defer x.attachProbe()()            // connects a crash test, if there is one
+	// The context of h ends when the run is cancelled or lost to this host. The work then stops, too.
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
 	began := time.Now()
+	// prepare reads x.journal, which is what earlier hosts have stored. leave releases or ends the run, depending on the error.
 	if err := x.prepare(); err != nil {
 		return x.leave(err)
 	}
@@ -93,8 +94,8 @@ func (c Config) run(hostCtx context.Context, h *client.Handle, claimSlot *slot, 
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers, nil)
 	}
-	// The root scope numbers the steps that the agent calls directly. Their idempotency keys come from the source, which for a
-	// retry is the run that failed first.
+	// The root scope numbers the steps that the agent calls directly. Their idempotency keys contain the run id in source. For a
+	// retry, that is the run that failed first, so the keys stay the same.
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
 	// caughtUp runs when the agent has called all steps that earlier hosts have called. It warns if that was slow.
 	root.order.caughtUp = x.timeReplay(began)
@@ -104,13 +105,13 @@ func (c Config) run(hostCtx context.Context, h *client.Handle, claimSlot *slot, 
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	x.reach(probe.End, probe.Step{}) // a crash test can kill the host here
 	if err == nil {
-		// The notes have the interrupts that the agent has raised.
+		// A note is something that a step adds to the run's final event, such as an interrupt.
 		checkInterrupts(x, root.allNotes())
 		if err = x.finish(root.allNotes()); err == nil {
 			return nil
 		}
 	}
-	// If the work has stopped, fail stores no failure, and releases or leaves the run instead.
+	// If the work was stopped, for example by a cancel or a drain, fail stores no failure, and calls leave instead.
 	return x.fail(event.RunError{Message: agentFailedMessage, Code: agentFailedCode}, err, root.allNotes())
 }
 
@@ -138,7 +139,7 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 		// The agent must have called all steps that earlier hosts have called. Otherwise the run has diverged.
 		err = root.catchUp()
 	}
-	// End the agent's sleeps, inboxes and calls. Then wait for its other steps, which can still run in goroutines.
+	// End the agent's sleeps, inboxes and calls, and record whether the agent has failed.
 	x.openSteps.end(root, err != nil)
 	defer time.AfterFunc(warnAfter, func() {
 		if x.writer.stopped() == nil {
@@ -146,6 +147,7 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 				"run", x.handle.Run().RunID, "steps", x.openSteps.names())
 		}
 	}).Stop()
+	// Wait for the agent's other steps, which can still run in goroutines.
 	x.openSteps.close()
 	return err
 }

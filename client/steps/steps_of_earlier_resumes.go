@@ -44,6 +44,7 @@ func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) er
 	if err != nil || !hasResume(raw) {
 		return err
 	}
+	// Read the two newest runs and the interrupts, but no messages.
 	thread, err := c.Thread(ctx, run.ThreadID, client.ThreadQuery{Limit: 2, Messages: new(0), Read: client.Read{Linearizable: true}})
 	if err != nil {
 		return err
@@ -136,11 +137,12 @@ func (t *stepCall) inherit() {
 	if t.callID != "" {
 		t.inheritTool()
 	} else if earlier := t.outer.execution.earlier.steps[t.name()]; earlier != nil && !t.outer.inTool {
-		// An earlier run has begun this step outside tools, so the step keeps its key. Usually it runs again. With NoRepeat, it
-		// does so only if the earlier run stopped while the step waited for its next attempt, and no attempt was left cut off.
-		// Otherwise it gets the earlier outcome. If there is none, begins of at least 1 makes it count as cut off in this run.
+		// An earlier run has begun this step outside tools, so the step keeps its key.
 		t.key = event.StepKey(earlier.RunID, earlier.Name)
+		// The step runs again without [NoRepeat] (mayRepeat). It also does if the earlier run stopped between two
+		// attempts, and no attempt was cut off. The condition is true in all other cases, in which the step must not run.
 		if before := earlier.histories.steps[earlier.Name]; !t.mayRepeat && (before.outcome != nil || !before.betweenAttempts || before.cutOffEarlier) {
+			// The step gets the earlier outcome. Without one, it counts as cut off, because begins is at least 1.
 			t.history.begins, t.earlierOutcome = max(t.history.begins, 1), before.outcome
 		}
 	}
@@ -149,16 +151,20 @@ func (t *stepCall) inherit() {
 // inheritTool lets a tool continue the one that an earlier run has begun for its call.
 func (t *stepCall) inheritTool() {
 	x := t.outer.execution
+	// own is what this run has stored about the tool. The journal has the step records and the tool calls of this run.
 	own := x.journal.history(t.name())
 	earlier := x.earlier.take(t.callID)
-	// Some models use the id of a call again. The call is a new one if this run has made it before the tool's first record,
-	// or if a failed run that this one retries has made it. It then has nothing to do with the earlier tool.
-	// callOffset is where this run has made the call, and own.first is the offset of the tool's first record in this run.
+	// Some models use the id of a call again. A new call has nothing to do with the earlier tool. The call is new in two cases:
+	//
+	//   - This run has made it (at callOffset) before the tool's first record here (own.first), or there is no such record.
+	//   - A failed run that this one retries has made it.
 	callOffset, made := x.journal.calls[t.callID]
 	isNewCall := made && (!own.called() || callOffset < own.first) || x.journal.retriedCalls[t.callID]
 	if earlier == nil || isNewCall {
 		return
 	}
+	// The tool continues the earlier one: it gets its key, its attempts (following) and its outcome, if any. Answered says
+	// that the transcript already has a result for the call.
 	before := earlier.histories.steps[earlier.Name]
 	t.source, t.hasResult, t.earlierOutcome = source{earlier.RunID, earlier.Name, earlier.histories}, earlier.Answered, before.outcome
 	t.history, t.key = own.following(before), event.StepKey(earlier.RunID, earlier.Name)

@@ -86,6 +86,7 @@ func (api *API) getRun(c *gin.Context) error {
 	}
 	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
 		var run event.Run
+		// If the run or the offset is not found, Prove lets this node catch up with the leader, and reads again.
 		err := api.State.Prove(ctx, func() (err error) {
 			if at != nil {
 				run, err = api.Reader.RunAt(ctx, id, *at)
@@ -261,6 +262,7 @@ func (api *API) patchRun(c *gin.Context) error {
 		if err != nil {
 			return nil, err
 		}
+		// The result of Apply lacks the values from the terminal event. Written adds them if the run has ended.
 		run, err := api.State.Written(ctx, res)
 		if err != nil {
 			return nil, response.AfterWrite(err)

@@ -171,6 +171,7 @@ func (r *reads) writeMessages(c *gin.Context, head *event.Stream, from event.Off
 	c.Writer.Header()["Content-Length"] = []string{strconv.Itoa(size)}
 	defer flow.RestoreDeadline(c)
 	c.Writer.WriteHeader(http.StatusOK)
+	// The messages are the first and the last part of the response.
 	_ = r.writePart(c, head, page.Messages, true, true) // the client may be gone
 	return nil
 }
@@ -249,6 +250,7 @@ func (r *reads) poll(c *gin.Context, s stream, head *event.Stream, q readQuery) 
 		// the code below frees the page's memory.
 		if found = len(page.Messages) > 0 || page.Closed || page.Generation != head.Generation; !found {
 			free()
+			// Continue behind any messages that the stream has left out because the caller may not see them.
 			q.from = page.After(q.from)
 		}
 		return found, nil

@@ -98,7 +98,8 @@ func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []ev
 	return api.create(ctx, caller, calls)
 }
 
-// deferredBy returns the call that a step has made, if its child was deferred and has waited until the end of its caller.
+// deferredBy returns a request with which caller repeats the call of the earlier step with this key. It returns nil unless that
+// step's child was deferred, and has waited until the end of the earlier run.
 func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (*callRequest, error) {
 	thread := event.CallOf(key).Thread(caller.ThreadID)
 	old, err := api.Runs.RunHead(ctx, event.RunID(thread))

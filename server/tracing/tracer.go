@@ -136,7 +136,7 @@ func (t *Tracer) ExportRuns(runs Runs, file string) error {
 	if err != nil {
 		return err
 	}
-	t.checkpoint.initialize(page.Tail, false) // before the first request
+	t.checkpoint.initialize(page.Tail, false) // before the first request. false: as a follower, which keeps a known checkpoint
 	t.exporting.Go(func() { e.run(ctx) })
 	return nil
 }

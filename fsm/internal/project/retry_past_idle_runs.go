@@ -18,7 +18,8 @@ import (
 // The "chain" is the failed run with the failed runs that it has retried, the oldest first. The "note" has the options of the
 // retry. A deferred child is a child run that a step creates in advance, and that starts only when its parent ends.
 
-// checkPassing refuses a retry of the chain that cannot pass the later runs.
+// checkPassing refuses a retry of the chain that cannot pass the later runs. log reads the events of runs for the package
+// earlier. log.reads has the open read of each such run, with its stored state.
 func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
 	for _, id := range later {
 		switch idle, err := rd.isIdle(log, id); {
@@ -60,10 +61,11 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	return idle, err
 }
 
-// stepWithLostChild returns a step whose child the retry needs, and which is deleted or can be forgotten. It is empty if there is none.
+// stepWithLostChild returns the name of a step whose child the retry needs, but that child is deleted or may have been forgotten.
+// It returns "" if there is no such step.
 func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
-	// The records do not say which steps have a child, so both lists are candidates. unfinished has the steps without an
-	// outcome. steps has those that returned null, as each step does that creates a deferred child.
+	// The records do not say which steps have a child, so there are only candidates. steps begins with the steps that returned
+	// null, as each step does that creates a deferred child. unfinished, the steps without an outcome, may be added below.
 	unfinished, steps, err := earlier.StepsThatNeedChildren(log, chain, note)
 	if err != nil {
 		return "", err
@@ -89,8 +91,8 @@ func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, 
 	return "", err
 }
 
-// isChildGone is stepWithLostChild for one possible child. The caller must hold the state's lock. A child run has the same id as
-// its thread, so the function converts between the two types.
+// isChildGone reports whether the child with that thread is deleted, or may have been deleted and forgotten. The caller must hold
+// the state's lock. A child run has the same id as its thread, so the function converts between the two types.
 func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
 	// Each retry defers the children of its failed run again, under a new id. Follow these copies to the newest one.
 	for _, retry := range chain[1:] {
@@ -105,6 +107,8 @@ func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bo
 	if _, err := s.FindName(event.RunID(child)); errors.Is(err, event.ErrRunNotFound) {
 		return state.MayHaveForgotten(s, chain[0].StartedAt), nil
 	}
+	// FindCall returns the child, or the run that resumes or retries it. It returns nil if that run is deleted, or if the id
+	// belongs to a run that is no child.
 	r, _, err := state.FindCall(s, child)
 	return r == nil, err
 }

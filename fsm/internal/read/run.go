@@ -53,8 +53,8 @@ func (rd *RunReader) WholeRecords(ctx context.Context, id event.RunID, from even
 	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) recordIterator { return s.EachWhole })
 }
 
-// RunMessages reads a run as the Durable Streams protocol shows it: records as they were sent. Otherwise it is the same
-// as [RunReader.Records].
+// RunMessages reads a run as the Durable Streams protocol shows it: an event that was sent in a wrapper ([event.Wrap]) keeps it.
+// Otherwise it is the same as [RunReader.Records].
 func (rd *RunReader) RunMessages(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
 	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) recordIterator { return s.LogRead.Each })
 }
@@ -79,11 +79,11 @@ func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 	if err != nil {
 		return err
 	}
-	// A run that failed or was stopped often has no usage in its terminal event, or an empty list. Only then is the usage summed
-	// up from its records.
+	// Usually the terminal event's usage is all that is needed.
 	if fillTerminal(v, rec.Raw); len(v.Usage) > len("[]") || v.Status == event.StatusCompleted || v.Status == event.StatusWaiting {
 		return nil
 	}
+	// The run has failed or was stopped, and its terminal event has no usage, or an empty list. Sum it up from the records.
 	var spent projection.Spending
 	err = s.EachWhole(ctx, 0, func(r event.Record) bool { spent.Apply(r); return true })
 	if usage := spent.JSON(); usage != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // The delay before a child that ended is restarted. It doubles from firstDelay to maxDelay. After the child
-// has run for the time steady, it starts at firstDelay again.
+// has run for longer than stableAfter, it starts at firstDelay again.
 const (
 	firstDelay  = 200 * time.Millisecond
 	maxDelay    = 5 * time.Second
@@ -133,8 +133,8 @@ func (c *child) start() (*exec.Cmd, error) {
 }
 
 // ended records that the process has ended, or was not started (ran is false). It returns whether kill or stop has asked for
-// that. It reads these flags and closes gone under one lock. So a Restart directly after a Kill cannot make the end look like a
-// death.
+// that. It reads these flags and closes gone under one lock. So a [Group.Restart] directly after a [Group.Kill] cannot make the
+// end look like a death.
 func (c *child) ended(ran bool) (paused, stopping bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
