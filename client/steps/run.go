@@ -79,9 +79,9 @@ func (c Config) run(hostCtx context.Context, h *client.Handle, claimSlot *slot, 
 	x := newExecution(hostCtx, c, newRunWriter(ctx, h, stop), claimSlot)
 	defer x.close()
 	// The next four lines each start something now, and defer only the function that ends it.
-	defer x.limitDrain()()             // stops the work when a drain has used up its time
+	defer x.limitDrain()()              // stops the work when a drain has used up its time
 	defer x.followSkips(h, claimSlot)() // lets the run's clock follow when a test skips time
-	defer x.attachProbe()()            // connects a crash test, if there is one
+	defer x.attachProbe()()             // connects a crash test, if there is one
 	// The context of h ends when the run is cancelled or lost to this host. The work then stops, too.
 	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
 
