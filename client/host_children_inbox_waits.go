@@ -184,7 +184,8 @@ func (h *Handle) RejoinLimit(ctx context.Context) error {
 	return nil
 }
 
-// send makes a repeatable request to a resource below the run. body and got can be nil.
+// send makes a repeatable request to a resource below the run. body and got can be nil. If a node replies that an upgrade is
+// pending, the request is not sent again (finalCode).
 func (h *Handle) send(ctx context.Context, method, below string, body, got any) (err error) {
 	r := &call{method: method, path: runPath(h.run.RunID, below), repeatable: true, finalCode: codeUpgradePending}
 	if body != nil {

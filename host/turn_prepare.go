@@ -98,7 +98,8 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 			return nil, err
 		}
 	}
-	// An input must not be sent twice. And the process that asked for the decision is gone, so the new one gets it as a text.
+	// In two cases, the agent gets a text that tells it to continue. An earlier process of the agent has got the input, which must
+	// not be sent twice. Or the run brings a decision, and the process that asked for it is gone.
 	if decision != nil || job.agentGotInput {
 		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(decision, !job.agentGotInput))), nil
 	}
@@ -137,6 +138,7 @@ func decisionIn(run *heldRun) (json.RawMessage, error) {
 // of the run itself, of the earlier runs of its turn, and of turns that have failed or were stopped. From them, the run's scribe
 // learns which tool calls have no result. Then it closes the open messages, and gives each of these calls the result "interrupted".
 func closeUnfinishedWork(ctx context.Context, c *client.Client, run *heldRun) error {
+	// The search for unfinished runs goes back to the last one in which the agent has finished a turn.
 	isEnd := completesTurn
 	// For a run with a decision, the search also ends at a stopped turn, so that the decision cannot apply to that turn's interrupt.
 	if run.input.Answers() {

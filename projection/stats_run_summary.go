@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// RunSummary is what lists show of a run: its title and its sums. It also has what the summary of its thread needs.
+// RunSummary is what lists show of a run: its title and its sums. It also has what the summary of its thread needs, such as
+// the results that this run has for calls of earlier runs (Late).
 type RunSummary struct {
 	event.Summary
 	Late        []LateResult
@@ -118,8 +119,8 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 // A value never changes.
 type ThreadSummary struct {
 	event.Summary
-	hasUserTitle bool // the title is from a user's message
-	waiting      []CallKey
+	hasUserTitle bool      // the title is from a user's message
+	waiting      []CallKey // calls without a result, which a later run may bring
 }
 
 // NeedsTitle reports whether the titles of a later run can still change the thread's title.

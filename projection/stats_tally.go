@@ -131,6 +131,7 @@ func (t *Tallier) finishTitles() {
 	if t.threadTitle != "" {
 		t.reading = nil
 	} else {
+		// The reading sets these flags when it sees a user message and then a reply. Let it wait for the next such pair.
 		t.reading.hasUserMessage, t.reading.hasReply = false, false
 	}
 }

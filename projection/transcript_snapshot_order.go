@@ -85,11 +85,12 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.findUserMessages(isOld)
 }
 
-// findUserMessages fills s.turns, which is for a reply that must come after the user message that the snapshot brings. isOld says
-// which messages of the snapshot the conversation has already.
+// findUserMessages fills s.afterUserMessage. The log can have the start of a reply before a snapshot brings the user message to
+// which it replies. This table says where that start must go instead of position i. isOld says which messages of the snapshot the
+// conversation has already.
 //
-// If a sequence of new messages begins at position i and has a user message, turns[i] is the position after its last user
-// message. Otherwise turns[i] is i. For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4].
+// If a sequence of new messages begins at position i and has a user message, afterUserMessage[i] is the position after its last
+// user message. Otherwise it is i. For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4].
 func (s *snapshotMerge) findUserMessages(isOld []bool) {
 	s.afterUserMessage = make([]int, len(s.listed)+1)
 	s.afterUserMessage[len(s.listed)] = len(s.listed)
@@ -102,12 +103,12 @@ func (s *snapshotMerge) findUserMessages(isOld []bool) {
 	}
 }
 
-// insertUnlisted returns the listed messages together with the unlisted ones that stay. An unlisted message stays before its
-// next neighbour. If that is gone or belongs to a later run, it stays after its previous neighbour. If it was the first message
-// of the current run, it also comes after the user message that the snapshot brings for that run.
+// insertUnlisted returns the listed messages together with the unlisted ones that stay. An unlisted message keeps its position
+// relative to its two neighbours in the existing conversation: see [snapshotMerge.positionBetween]. previous is the nearest
+// earlier message that the snapshot has. next is the nearest later one, apart from the unlisted ones that stay.
 func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
 	before := make([][]*message, len(s.listed)+1) // the unlisted messages before each position
-	var previous, next *message                   // the previous neighbour is the nearest one that the snapshot has
+	var previous, next *message                   // the neighbours
 	var unlisted []*message                       // between the two
 	insert := func() {
 		for _, m := range unlisted {
@@ -142,6 +143,7 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 	if at, found := s.positions[next]; found && s.runOf(next) <= s.runOf(m) {
 		return at
 	}
+	// Otherwise it stays directly after its previous neighbour, or at the beginning.
 	at := 0
 	if previous != nil {
 		at = s.positions[previous] + 1
@@ -153,6 +155,7 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 	return at
 }
 
+// runOf returns the number of the run that has brought a message. Later runs have higher numbers, and s.ids.run is the current one.
 func (s *snapshotMerge) runOf(m *message) uint64 { return s.ids.runOf(keyOf(m.id)) }
 
 // contentKey is the same for a message and its copy with a new id.

@@ -21,8 +21,8 @@ func (s *Shipper) WriteBase(ctx context.Context) error {
 	return s.writeBaseIf(ctx, func() bool { return !s.Status().Settled })
 }
 
-// repairBurst is how many bases can close gaps in quick succession. After that, there is one in each maxPause*Config.Interval,
-// which is a minute by default. So a bucket that loses objects all the time does not get one base after the other.
+// repairBurst is how many bases can close gaps in quick succession. After that, there is one in maxPause (60) intervals of the
+// backup, which is a minute by default. So a bucket that loses objects all the time does not get one base after the other.
 const repairBurst = 8
 
 // repairGaps writes a base whenever the backup needs one, until ctx ends.

@@ -170,7 +170,7 @@ func replay(hostCtx context.Context, c *client.Client, config Config, agent Agen
 	err := x.awaitAgent(isolate(func() error {
 		return x.callAgent(root, func(ctx context.Context) error { return agent(ctx, run) })
 	}))
-	// missing is the first stored step that the agent has not called. If there is none, the channel made is nil.
+	// missing is the first stored step that the agent has not called. made would signal that call, and is nil if none is missing.
 	missing, made := root.order.next()
 	if made == nil {
 		return checkOutcome{compared: true}, nil

@@ -12,19 +12,20 @@ import (
 //
 //   - A scope is the function that calls a step: the agent, or the function of an outer step.
 //   - A record is an event that stores what has happened to a step, such as its begin or its outcome (a result or a failure).
-//   - A wait is a step that only waits. It is parked while it blocks.
+//   - A wait is a step that only waits: for a time, a message or a child run. It is parked while it blocks.
 //   - A step is cut off if it has begun and never ended, for example because its host has died.
+//   - A drain is the shutdown of a host, in which running steps can finish and the agent can start no further one.
 
 // stepCall is one call of a step by the agent. It returns the stored outcome if there is one, and otherwise runs the step.
 type stepCall struct {
 	outer     *scope
 	local     string        // the numbered name inside the outer scope, such as "model#2"
-	callID    string        // empty, unless it is a tool
+	callID    string        // the id of the model's tool call, if the step is a tool
 	mayRepeat bool          // it may run again after a crash. It is false with NoRepeat
-	waits     bool          // it is a sleep, an inbox or a call
+	waits     bool          // it is a wait
 	timeout   time.Duration // of each attempt, or of a child. 0: none
 
-	resumed        func()         // is called when a wait that an earlier host has begun is parked; see [openSteps.resume]
+	resumed        func()         // lets the scope's other waits return again: see resumes in [stepCall.finish]
 	cancelledAfter func() *string // for the record of a failure; see [scope.watchCancel]. It is nil before the first attempt
 
 	// The following are set by inherit. An "earlier run" has resumed the same interrupt as this run, and has then failed.
@@ -32,7 +33,7 @@ type stepCall struct {
 	source         source      // the run and the name under which it first began
 	key            string      // the idempotency key
 	earlierOutcome *record     // of this step in an earlier run
-	hasResult      bool        // an earlier run has given the call a result
+	hasResult      bool        // an earlier run has given the tool call a result
 }
 
 // nextStepCall returns the next step with a user's name in the scope of ctx.
@@ -59,12 +60,13 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	if err := x.openSteps.enter(t.outer, t.name()); err != nil {
 		return record{}, err
 	}
-	// From its first step on, the agent's own function no longer counts as running user code: see running_functions.go.
+	// The end of a run is delayed while user code still runs. The agent's own function counts as such only until its first step.
 	x.uncountAgent()
 	begin := t.startRecord()
 	t.inherit()
 	t.resumed = func() {}
-	// resumes is true for a wait that an earlier host has begun, and that has neither ended nor been cancelled.
+	// resumes is true for a wait that an earlier host has begun, and that has neither ended nor been cancelled. It may be over
+	// already, and must then return first. So the scope's other waits get no result until this one is parked or has returned.
 	resumes := t.waits && t.history.cutOff() && t.history.outcome == nil && !t.history.cancelled
 	if resumes {
 		t.resumed = x.openSteps.resume(t.outer)
@@ -115,7 +117,8 @@ func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes 
 		return t.storeCutOff(begin)
 	}
 	if err == nil && !resumes {
-		// A drain holds a new step back, and a run that has given up its slots takes them back.
+		// During a drain, admit holds a new step back. Otherwise, if the run has given up its concurrency slots during a wait, admit
+		// takes them back.
 		err = t.outer.admit()
 	}
 	switch {
@@ -162,7 +165,8 @@ func (t stepCall) store(r record, before ...event.Event) error {
 
 // adopt stores the outcome that the step has had in an earlier run. The call of a tool has its result already.
 func (t stepCall) adopt(begin, r record) (record, error) {
-	// The copy has the value itself, and no reference to a result event. It has no tokens, which the earlier run has counted.
+	// The copy has the value itself, and no reference to a result event (Result). It has no duration and no usage of a model's
+	// tokens, because these belong to the earlier run.
 	r.Step, r.Result, r.TookMs, r.Usage = t.name(), "", nil, nil
 	t.outer.addNotes(r.Notes...)
 	err := t.outer.execution.store(nil, begin, r)
@@ -198,6 +202,7 @@ func (t stepCall) storeFailure(r record, before []event.Event) (record, error) {
 		if r.Interrupted {
 			mark = "interrupted"
 		}
+		// failed(true) words the error as the result of a tool, which the model reads.
 		err := t.store(r, append(before, resultEvent(t.callID, r.failed(true).Text, mark))...)
 		if !isRejected(err) { // it is rejected if the call has a result already, or was never made
 			return r, err
@@ -211,6 +216,7 @@ func (t stepCall) storeOutcome(r record) (record, error) {
 	r.Step = t.name()
 	err := t.store(r)
 	if isRejected(err) {
+		// withCode puts the code of the cluster's refusal before its text.
 		r = failureOf(withCode(err)).ofStep(record{Step: t.name()})
 		err = t.store(r)
 	}

@@ -93,7 +93,7 @@ func (s *Store) writeParts(l *LargeFlush, alive func()) error {
 	})
 }
 
-// partLength returns how many of the pairs belong to the next transaction.
+// partLength returns how many of the pairs belong to the next transaction. A part ends at cutKeys keys or cutBytes bytes.
 func partLength(pairs []Pair) (n int) {
 	for bytes := 0; n < min(len(pairs), cutKeys) && bytes < cutBytes; n++ {
 		bytes += len(pairs[n].Key) + len(pairs[n].Value) + keyOverhead
@@ -121,7 +121,7 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 		if mt, err = readMeta(txn); err != nil {
 			return err
 		}
-		// The next commit continues the numbers of the flushes, so read the last one.
+		// Each flush stores a serial number, so that a lost one is noticed. The next commit continues from the last number.
 		return s.loadFlushes(txn)
 	})
 	// The meta is the last pair. If it has the flush's index, all parts were written.

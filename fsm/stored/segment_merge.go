@@ -78,7 +78,7 @@ type merger struct {
 	before uint64
 	chain  uint64 // after the last record gathered or written
 	buf    []byte
-	ready  []byte // the value for buf, if buf has only one segment and that was compressed
+	ready  []byte // while buf has only one small segment: its stored value if that is compressed. Otherwise nil
 }
 
 // all merges the segments of a run from m.first on, and compares their chain with the head's.
@@ -106,7 +106,7 @@ func (m *merger) add(s segment) error {
 			return err
 		}
 	}
-	// If the merged segment gets no further one, the compressed bytes of this one can be stored as they are.
+	// The first small segment begins a merged one. If no second one follows, ready saves compressing it again.
 	if m.ready = nil; len(m.buf) == 0 {
 		m.first, m.count, m.before, m.ready = s.first, 0, s.before, s.compressed
 	}

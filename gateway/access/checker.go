@@ -119,7 +119,7 @@ func (k *Checker) Open(n Node, registry prometheus.Registerer) error {
 // first increase of a counter that existed before.
 func (k *Checker) AddRoute(route string) { k.open.WithLabelValues(route) }
 
-// Closed says that the node has closed its files. Its last keys still count.
+// Closed tells the checker that the node has closed its files. The checker drops all of the [Node] except its last keys.
 func (k *Checker) Closed() {
 	if k == nil {
 		return

@@ -81,6 +81,7 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 		return h(c)
 	}
 	s := &session{checker: k, route: route}
+	// The session is also the permit for the request's proposals to the Raft log: see [session.MayWrite].
 	s.Context, s.cancel = context.WithCancelCause(raftlog.WithPermit(c.Request.Context(), s))
 	c.Request = c.Request.WithContext(s)
 	defer s.end()
@@ -209,7 +210,7 @@ func (k *Checker) identify(ctx context.Context, r *http.Request) (*Caller, *cred
 }
 
 // Check checks a request's credential without a session. It is for a node that cannot serve its routes, because it has closed its
-// files. If verb is empty, any credential is enough.
+// files. The caller needs verb for the whole cluster. If verb is empty, any credential is enough.
 func (k *Checker) Check(r *http.Request, verb event.Verb) error {
 	if k == nil || unchecked(r.Context()) {
 		return nil

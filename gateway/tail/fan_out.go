@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 )
 
+// A tail is a live response that follows a run, with its own goroutine. A reader is the client that gets it.
+
 // fanOut writes the new events of a run to all tails that wait for them, from one goroutine. So an event costs little more
 // than one write for each reader. Otherwise each event would wake thousands of goroutines, and delay other requests.
 //

@@ -61,7 +61,7 @@ type loggedInterrupt struct {
 	} `json:"metadata"`
 }
 
-// Message returns the JSON-RPC message for an event, or nil if there is none.
+// Message advances the reader by one event, and returns the JSON-RPC message for it, or nil if there is none.
 func (r *Reader) Message(raw []byte) json.RawMessage {
 	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
@@ -139,8 +139,8 @@ func (r *Reader) started(raw json.RawMessage) Input {
 	return in
 }
 
-// update is like updateOf, but also recognises user messages inside a run. Another agent, which uses steps, can have taken such
-// messages from the thread's inbox into its run. Their text must not look like a reply.
+// update is like updateOf, but also keeps track of user messages inside a run, whose text must not look like a reply. They come
+// from agents that use steps instead of ACP: such an agent can take messages from the thread's inbox into its run.
 func (r *Reader) update(e loggedEvent) json.RawMessage {
 	switch {
 	case !absent(e.RawEvent):

@@ -12,7 +12,8 @@ import (
 // A retry continues a "chain": a failed run and its failed retries. This file reads the events of one of these runs into a
 // [chainHistory]: its step records, the exception of its agent, and the messages and tool calls that it has left open.
 
-// read adds what the hosts of the next run of the chain have written.
+// read adds what the hosts of the next run of the chain have written. It first resets the fields that describe only the run that
+// was read last.
 func (history *chainHistory) read(log Log, r *Run, isFirst bool) error {
 	end, err := hostEnd(log, r)
 	if err != nil {
@@ -34,10 +35,12 @@ func (history *chainHistory) read(log Log, r *Run, isFirst bool) error {
 // hostEnd returns the offset after the last event that a host has written to the run. If the cluster has ended the run, it has appended
 // events that close the open messages and tool calls. These are recognised by their time, which is the run's end time.
 func hostEnd(log Log, r *Run) (end event.Offset, err error) {
+	// The cluster ends a run that was lost, whose hosts have died too often (both lackedHost), or that has timed out.
 	if !r.lackedHost() && !r.TimedOut {
 		return r.Tail, nil
 	}
 	err = log.Read(r, 0, func(e event.Record) bool {
+		// An event is from a host if it is older than the end, or if the cluster never writes its kind.
 		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) || r.TimedOut && isStartEvent(textOf(e.Raw, "type")) {
 			end = e.Offset + 1
 		}
@@ -79,8 +82,10 @@ func (history *chainHistory) addStepRecord(r *Run, e event.Record) {
 	if rec == nil {
 		return
 	}
+	// For a record that other steps may wait for in a replay, note how long its host took to reach it.
 	history.times.setElapsedMs(rec, e)
 	rec.time = e.Time
+	// The timeline keeps all records. history.records, below, later loses those that a retry undoes.
 	history.timeline.records = append(history.timeline.records, rec)
 	// The tool's result was marked as interrupted, but this outcome follows it. So that result counts after all: see addEvent.
 	if id, isTool := callOf(rec.name); isTool && id == history.interruptedCall && rec.kind.isOutcome() {
@@ -109,6 +114,7 @@ func (history *chainHistory) addEvent(r *Run, e event.Record) {
 		delete(history.openMessages, message)
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
 		history.calls[call], history.usedTools = true, true
+		// false means "not open": a call that comes as chunks has no END event to wait for.
 		history.openCalls[call] = typ == "TOOL_CALL_START"
 	case "RUN_ERROR":
 		// With another code, such as steps_diverged, the error is runlog's own. So the agent has not thrown it on purpose.
@@ -119,7 +125,8 @@ func (history *chainHistory) addEvent(r *Run, e event.Record) {
 		delete(history.openCalls, call)
 	case "TOOL_CALL_RESULT":
 		history.usedTools = true
-		// After a timeout, a result that is marked as interrupted counts only if a step record with the tool's outcome follows.
+		// A timeout gives a running tool a result that is marked as interrupted. The retry counts that result only if a step record
+		// with the tool's outcome follows.
 		if r.TimedOut && scan.Member(scan.Member(e.Raw, "metadata"), "interrupted") != nil {
 			history.interruptedCall = call
 		} else {

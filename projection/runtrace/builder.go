@@ -170,7 +170,7 @@ func (b *Builder) runSpan(parent traceparent.SpanID) Span {
 		s.count("runlog.omitted", b.omitted)
 	}
 	failure, _, usage, result := projection.Terminal(b.terminal)
-	// If the terminal event has no usage, use the sum of the step records.
+	// If the terminal event has no usage, or only an empty list, use the sum of the step records.
 	if len(usage) <= len("[]") {
 		usage = b.spent.JSON()
 	}

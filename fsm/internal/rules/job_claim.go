@@ -29,6 +29,7 @@ func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
 		}
 		if r != nil {
 			d := r.Dispatch.OrZero()
+			// Takeovers has only the deaths of hosts that count against this run: see [recordHostDeath].
 			runs = append(runs, event.Claimed{
 				RunID: r.ID, ThreadID: r.Thread, Agent: d.Agent, Epoch: r.Epoch, Tail: r.Tail,
 				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: d.Strikes, CallerRunID: d.Caller, Limit: d.Limit,
@@ -58,8 +59,8 @@ func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) 
 
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
-	// isRepeat says that this claim is a retry, and has got the run at its first attempt: the lease is held or expired (Placed),
-	// and has the claim's holder and idempotency key. The claim then gets the same epoch.
+	// A host can send its claim again, because the response was lost. If the first attempt has got the run, the lease has the
+	// claim's holder and idempotency key, and is held or expired (Placed). The repeated claim then gets the same epoch.
 	isRepeat := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
 	if !isRepeat && !isClaimable(tx, r, c, p) {
 		return nil, nil
@@ -97,7 +98,8 @@ func isClaimable(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pic
 func recordHostDeath(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (hasTooManyStrikes bool) {
 	d := r.Dispatch.OrZero()
 	d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
-	// Newer clusters also track a streak of deaths. That adds to the result of AfterDeath.
+	// From LevelEndings on, Apply also counts deaths that are less than an hour apart, even with progress between them. That
+	// finds a run that finishes a few steps on each host, and then crashes it.
 	if tx.level >= event.LevelEndings {
 		d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
 	}
@@ -152,8 +154,8 @@ func leaveSlot(tx *transaction, r *stored.Run) error {
 		return nil
 	}
 	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
-	// Change updates the counts of used slots, in each case. Only PlaceWanted needs more: the run was waiting to get its slot
-	// back. The next free slot was reserved for it, and can now go to another run.
+	// Change always runs, and updates the counts of used slots. If the run was waiting to get its slot back (PlaceWanted), the
+	// next free slot was reserved for it. Only then is there a slot to pass on.
 	if tx.state.OpenRuns.Change(r); was != event.PlaceWanted {
 		return nil
 	}
@@ -185,7 +187,7 @@ func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
 func advanceDispatch(tx *transaction, r *stored.Run, d event.Dispatch) {
 	r.SetDispatch(d)
 	r.UpdatedAt = tx.now
-	leaseChanged(tx, r, false)
+	leaseChanged(tx, r, false) // false: no lease is renewed
 	if checkReady(tx, r, d.Agent) == nil && !paused(tx, r) {
 		announceReady(tx, r)
 	}
@@ -208,7 +210,8 @@ func passSlotOn(tx *transaction, r *stored.Run) error {
 	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
 		return nil
 	}
-	// If the free slots go to the oldest waiting runs, fits is the run that gets the last of them.
+	// Free slots go to the oldest waiting runs. With three free slots, for example, the two oldest could start before this slot
+	// became free. So the run to announce is the third: the last one that fits.
 	fits := tx.state.OpenRuns.LastFitting(r.Dispatch.Limit.In(r.Thread))
 	if fits == nil || fits.SID == r.SID {
 		return nil
@@ -232,9 +235,9 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 	// assigns runs on the leader, must stop offering it.
 	case first == 1 && !concernsLessor(r):
 		tx.notifyLessor(r, false) // the run was offered until now
-	// The run was taken over after its host died. Progress clears the suspicion that the run crashes its hosts. The events
-	// also show whether the agent uses steps, which decides what counts as progress. There is nothing to learn from them if no
-	// death counts against the run, and a step was seen already.
+	// The run was taken over after its host died. Its events matter in two cases. If the run is still suspect (Deaths), they can be
+	// the progress that clears it. And until a step was seen, they show whether the agent uses steps, which decides what counts
+	// as progress.
 	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
 		if after := afterEvents(tx, d, events); after != *d {
 			r.SetDispatch(after)
@@ -243,7 +246,8 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 	}
 }
 
-// afterEvents returns the dispatch of a run that was taken over, after its new host has written events.
+// afterEvents returns the dispatch of a run that was taken over, after its new host has written events. Below LevelEndings, one
+// step clears the suspicion, even an interrupted one. From then on, only finished steps do, and several can be needed.
 func afterEvents(tx *transaction, d *event.Dispatch, events []event.Event) event.Dispatch {
 	if tx.level < event.LevelEndings {
 		return d.AfterEvents(events)

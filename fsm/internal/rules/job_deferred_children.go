@@ -67,6 +67,7 @@ func startDeferred(tx *transaction, r *stored.Run) error {
 // events that end the child can have any size.
 func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
 	child = writableRun(tx, child)
+	// At is the deadline of the child's call. 0 means that there is none.
 	d.Turn, d.CallTimeout.At = event.TurnSkipped, 0
 	child.SetDispatch(d)
 	_, err := endByCluster(tx, child, event.StatusCancelled, math.MaxUint64)

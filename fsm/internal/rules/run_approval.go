@@ -19,13 +19,16 @@ import (
 //   - Before a node proposes a decision, it compares the call with the runs that have ended, and with the calls in lists of
 //     messages, such as snapshots. The command then carries a "review" ([event.Review]): the version of the thread that the node
 //     has checked. Apply refuses the command if the thread has changed since.
-//   - Apply itself checks the open runs before the resuming run, because their events still become a part of its history.
+//   - The approving run can wait behind older open runs, whose events still become a part of its history. So Apply checks the
+//     events of these runs, too: see [checkApprovalsBehind].
 //
 // In stored names, an "answer" is a decision, and AskedBy is the run that raised an interrupt. Call is the id of the interrupt's tool
 // call, and ApprovedBy the run with the approval. An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers).
 // A run's Answers counts the interrupts that it has resumed.
 //
 // A run can resume some of the open interrupts, and raise the others again with the same ids. It then "repeats" these.
+//
+// A transcript makes a reused call id unique with a suffix, such as "c1--2". The id's "spellings" are with and without it.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
@@ -41,7 +44,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 			}
 		}
 	}
-	// The second check is needed only if an event can write a tool call, or raises or resumes an interrupt.
+	// Only an event that writes or lists tool calls, or raises or resumes an interrupt, can affect another run's approval.
 	for n := range events {
 		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
 			return checkApprovalsBehind(tx, r, events)
@@ -50,8 +53,9 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 	return nil, nil
 }
 
-// writesCall reports whether an event can change a tool call. Below [event.LevelIdleRuns], TOOL_CALL_ARGS does not count: there, an
-// approval is always refused if an older open run has started the call, so checking the start is enough.
+// writesCall reports whether an event can change a tool call. From [event.LevelIdleRuns] on, an approval counts although an idle
+// older run has started the call. That run could still add arguments, so TOOL_CALL_ARGS counts, too. Below that level, such an
+// approval is refused, so checking the start of a call is enough.
 func writesCall(tx *transaction, e *event.Event) bool {
 	t := e.Header.Type
 	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= event.LevelIdleRuns
@@ -83,8 +87,8 @@ func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error 
 	return nil
 }
 
-// lacksReview reports whether an event lists calls that no node has compared with the thread's approvals. Such an event carries
-// a version, too: its CallsReview is the number of approvals that the thread had when a node compared the calls.
+// lacksReview reports whether an event lists calls that no node has compared with all of the thread's approvals. The node that
+// proposes such an event notes in CallsReview how many approvals the thread had. If the number differs now, it has missed one.
 func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool {
 		return e.Header.CallsReview != t.CallsReview() && event.ListsCalls(&e)
@@ -141,7 +145,7 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 
 // checkApprovalsBehind refuses events of r that would replace a tool call or an interrupt that another open run has approved. For
 // example, run B has the approval for call c1, and waits behind the open run A. Then A must not write another call c1, which B would
-// execute. Only approvals in a run behind the thread's oldest open run are checked.
+// execute. The approvals of the thread's oldest open run are not checked, because no open run comes before it.
 func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	open := tx.state.OpenRuns.InThread(r.Thread)
 	if len(open) < 2 {
@@ -168,9 +172,10 @@ func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) 
 		if r.SID == i.ApprovedBy {
 			continue
 		}
-		mayRepeat := hasApproval(all, r.SID, i.Call)
+		// If r has its own approval for this call, it may write the call.
+		hasOwnApproval := hasApproval(all, r.SID, i.Call)
 		for n := range events {
-			if mayRepeat && writesCall(tx, &events[n]) {
+			if hasOwnApproval && writesCall(tx, &events[n]) {
 				continue
 			}
 			switch displaced, err := displaces(tx, r, &events[n], i); {
@@ -201,18 +206,19 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 
 // displaces reports whether an event of r writes the call of the approved interrupt i again, or raises another interrupt with its id.
 func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) (bool, error) {
-	// A call matters only in a run before the approving one. Its id can also lack the suffix that a transcript has added.
+	// A call matters only in a run before the approving one.
 	if writesCall(tx, e) {
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
 		return false, nil
 	}
-	// r raises an interrupt with i's id. Without a tool call, this matters only if the approval names the interrupted run (Pinned).
-	// Even then, a run that has resumed some interrupts may repeat the others.
+	// r raises an interrupt with i's id. If i has no tool call, this matters only if the approval was given for the interrupt of one
+	// named run (Pinned). Even then, it is allowed if r has resumed interrupts, because r may only be repeating this one.
 	if i.Call == "" {
 		return i.Pinned && r.Answers == 0, nil
 	}
+	// The same interrupt id for another call.
 	if event.AskedCalls(e.Raw)[i.ID] != i.Call {
 		return true, nil
 	}
@@ -220,8 +226,9 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 }
 
 // meansOlderCall is for a run r that raises an interrupt with the same id and the same call id as the approved interrupt i. It reports
-// whether r means a different call, which the approving run would then execute. If r is older than the run that raised i, the two
-// mean the same call only if both repeat the interrupt of a third run.
+// whether r means a different call. For example, the runs A and B overlap, and each writes its own call c1. B asks first and is
+// approved. If the older A now asks, the approving run could execute A's c1. The two mean the same call only if both repeat the
+// interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
 		return false, nil
@@ -240,7 +247,7 @@ func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, 
 
 func createdBefore(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
 
-// hasApproval reports whether a run has an approval of its own for a call. It may then repeat the call.
+// hasApproval reports whether a run has an approval of its own for a call. It may then write the call again.
 func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 	for _, i := range all { // in any order
 		if i.ApprovedBy == run && i.Call == call {
@@ -251,8 +258,8 @@ func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 }
 
 // blocksApproval reports whether an open run has started the call of an interrupt, or has given it a result. A run that has written
-// nothing since the interrupted run began does not count. Usually its server has died, and the interrupted run has repeated
-// its turn.
+// nothing since the interrupted run began is idle, and does not count from [event.LevelIdleRuns] on. Usually the program that wrote
+// it has died, and the interrupted run is a second attempt at the same reply.
 func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (bool, error) {
 	r, err := tx.state.RunOf(run)
 	if err != nil {
@@ -292,7 +299,8 @@ func hasWrittenSince(tx *transaction, r *stored.Run, other stored.StreamID) (boo
 }
 
 // carryOver copies to a new interrupt the approval of the older interrupt with the same id. FormerAsker becomes the newest of the
-// runs that have raised this id before.
+// runs that have raised this id before. If that is newer than the interrupt's own run, readers know that the current transcript
+// can have another call under the call's id.
 func carryOver(i, replaced *stored.Interrupt) {
 	i.ApprovedBy, i.Pinned, i.FormerAsker = replaced.ApprovedBy, replaced.Pinned, replaced.AskedBy
 	if createdBefore(replaced.AskedBy, replaced.FormerAsker) {

@@ -35,7 +35,8 @@ const (
 	summedFrom = 2
 )
 
-// rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that are still valid.
+// rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that are still valid. Only
+// [rebuild.update] sets fill and useArchive, so all other rebuilds add no rows. [Indexer.strip] sets stripped, to save disk space.
 type rebuild struct {
 	// scan reads rows and events of runs. Its pace is the throttle: pace.step rests when the work has used its share of the CPU.
 	*scan
@@ -45,10 +46,10 @@ type rebuild struct {
 	useArchive bool                     // also those that only the archive has
 	stripped   map[stored.StreamID]bool // runs whose words are dropped
 
-	full bool // the last new slot has no catalog, and has runs that were not checked
-	// threads has the threads of the newly added runs, whose sums must be continued. The value is true if the sum must be
-	// computed from the beginning. That is so for an archived run: the sum may have been made from the summary in the run's
-	// pointer (its entry that says where it is in the archive), and an older version of runlog can have computed that summary.
+	full bool // the last catalog that was built had no room for all runs of its range, so the indexer must continue
+	// threads has the threads of the newly added runs, whose sums must be updated. The value is true if the sum must be computed
+	// from the beginning, which is so for an archived run. Until now, the sum may have used the summary that was stored when
+	// the run was archived, and an older version of runlog can have computed that one.
 	threads map[event.ThreadID]bool
 }
 
@@ -123,7 +124,8 @@ func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, err
 		r.planRetry(&slot.Notes, &old[0].Notes)
 		slots, done = append(slots, slot), slot.Last
 	}
-	// The slot had no catalog, and no run got a row. So the old slot stays, and only takes over the new counts.
+	// The slot had no catalog, and the rebuild has made none, because no run got a row. So the old slot stays, and only takes the
+	// new counts and the plan for the retry.
 	if first := slots[0]; noCatalog && done == last && first.Size() == 0 {
 		current, built := &old[0].Notes, &first.Notes
 		current.runs, current.unread, current.retryAt, current.retryPause = built.runs, built.unread, built.retryAt, built.retryPause
@@ -209,15 +211,16 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 	if err := r.pace.step(ctx); err != nil || !head.Ended() {
 		return err
 	}
+	// found looks for the run's row in the present catalog of its slot, and sets run.cat if that row is valid.
 	run := r.found(read.ListedRun{Run: head})
-	// The old catalog has a valid row for the run.
+	// Such a row is copied, with its words unless the run is among the stripped ones.
 	if run.cat != nil {
 		return b.Copy(run.cat.Catalog, run.row, !r.stripped[run.sid])
 	}
 	if !r.fill {
 		return errSkipped
 	}
-	// pointer is set only if the archive has the run, and this node has no copy.
+	// A pointer says where a run is in the archive. It is nil here if the run is not archived, or if this node has a copy.
 	pointer, err := pointerWithoutCopy(r.finder.state, run)
 	switch {
 	case err != nil:
@@ -262,6 +265,7 @@ func (r *rebuild) addFromEvents(ctx context.Context, b *index.Builder, run *foun
 				err = errSkipped
 			}
 		}()
+		// The folds number the runs of a thread from 1, and ordinals begin at 0.
 		folds := projection.NewWholeRun(uint64(read.Run.Ordinal)+1, maxIndexedBytes)
 		if err = feed(ctx, read, 0, r.pace, folds.Apply); err == nil {
 			whole = folds

@@ -52,7 +52,7 @@ type laterRunSearch struct {
 	failed     *stored.Run
 	first      *stored.Run // the first run in the chain of retries of failed
 	level      event.Level
-	busyUntil  event.Time // a run that began before this time has waited for its turn
+	busyUntil  event.Time // the latest end of the runs so far. A run that began before it has waited for its turn
 	hasDeleted bool       // a run after the failed one is deleted
 }
 
@@ -73,10 +73,11 @@ func (l *laterRunSearch) visit(s *State, n event.Ordinal, isIdle func(event.RunI
 	case r.Dispatch.Passed():
 	case r.Retries(l.failed) && l.Retry == nil:
 		l.Retry = r
-	// The older rule: any other later run moves the thread on.
+	// Below LevelEndings, chains of retries do not count: each later run except the retry above moves the thread on.
 	case l.level < event.LevelEndings:
 		l.MovedOn = true
-	// r is in the same chain of retries.
+	// r is in the same chain of retries. Up to the failed run, it is an attempt of this turn. After it, it is a further retry,
+	// so the failed run is not the one to continue.
 	case firstOfRun.Ordinal == l.first.Ordinal:
 		l.MovedOn = isAfterFailed
 	// r retries an earlier turn.
@@ -93,7 +94,8 @@ func (l *laterRunSearch) visit(s *State, n event.Ordinal, isIdle func(event.RunI
 func (l *laterRunSearch) addLaterMessage(r *stored.Run, isIdle func(event.RunID) bool) {
 	isNewTurn := l.isNewTurn(r)
 	switch {
-	// r has done nothing, so the retry can pass it. After one passed run, it also passes idle runs that are no new turn.
+	// r has done nothing, so the retry can pass it. An idle run that is no new turn needs no passing, and is passed only if
+	// a run before it was.
 	case (isNewTurn || l.Passed != nil) && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
 		l.Passed = append(l.Passed, r.ID)
 		l.MovedOn = len(l.Passed) > event.MaxPassedRuns
@@ -118,7 +120,7 @@ func (l *laterRunSearch) result() AfterFailure {
 	after := l.AfterFailure
 	// A deleted later run may have been a retry. A new retry would not know the steps that it has finished.
 	mayLackRetry := l.hasDeleted && after.Retry == nil
-	// A retry exists, but later runs would have to be passed as well.
+	// A retry of the failed run exists already, and there are idle runs that it has not passed. That counts as moved on, too.
 	hasRunsBesideRetry := after.Passed != nil && after.Retry != nil
 	after.MovedOn = after.MovedOn || mayLackRetry || hasRunsBesideRetry
 	return after
@@ -143,6 +145,7 @@ func findFirst(s *State, r *stored.Run) (*stored.Run, error) {
 	if r.First() == "" {
 		return r, nil
 	}
+	// findNamed looks a run up by its id. It returns nil for a deleted or forgotten one.
 	first, err := findNamed(s, r.First())
 	// SID.Order is the order of creation. If first is newer than r, the real first run was forgotten, and its id used again.
 	if err == nil && (first == nil || first.SID.Order() > r.SID.Order()) {

@@ -44,9 +44,9 @@ func (j *Job) Run(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A fork of a run keeps that run's events after the deletion. Deleted runs have no thread any more, so the job cannot tell
-	// afterwards which forks keep the runs that it has deleted. So it lists such forks before it deletes anything, and later reports
-	// the new ones. This request only reads the state of the erasure, and does not start one (false).
+	// A fork of a run keeps that run's events after the deletion, and the report must name the forks that this job leaves behind.
+	// The cluster lists the forks of all deleted runs, without their threads. So the job reads that list now, and later reports
+	// the new entries. This request only reads the state of the erasure, and does not start one (false).
 	before, _ := j.requestErasure(ctx, 0, false) // the next request reports an error
 	if report.Schedules = len(schedules); len(schedules) > 0 {
 		if err := j.deleteSchedules(ctx, schedules); err != nil {
