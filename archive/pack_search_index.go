@@ -18,9 +18,11 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// Each pack has a catalog beside it, which is the pack's file of the search index. The state does not refer to the catalog, and
-// a restore does not need it. It has the words of the pack's runs, so it is deleted whenever the pack's Parquet tables are. This
-// file has both sides: every node reads catalogs, and the leader writes them.
+// A pack is an object in the bucket with the events of ended runs. Beside it are its Parquet tables, for SQL, and its catalog,
+// which is the pack's file of the search index. In the names of this file, an "index" is a catalog.
+//
+// The state does not refer to the catalog, and a restore does not need it. It has the words of the pack's runs, so it is deleted
+// whenever the pack's tables are. This file has both sides: every node reads catalogs, and the leader writes them.
 //
 // The key of a catalog has a format version, and the keys of tables have none. So the leader also writes the tables again
 // whenever a catalog is missing, and an upgrade corrects both.
@@ -35,7 +37,8 @@ func (a *Archive) Indexes() fsm.IndexSource { return a.reader }
 // downloads in progress. The real size is not known before.
 const indexWeight = 8 << 20
 
-// ReadIndex implements [fsm.IndexSource]. It tells the leader of a catalog that is missing or damaged.
+// ReadIndex implements [fsm.IndexSource]. For a catalog that is missing or damaged, it returns nil, and puts the pack into
+// r.unindexed. Another goroutine reports it from there to the leader, which writes the catalog again.
 func (r *reader) ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error) {
 	cat, err := r.readIndex(ctx, id)
 	if cat == nil && err == nil {
@@ -136,8 +139,9 @@ func (u *unindexedPacks) drain() []event.PackID {
 // the time. There is no pause while the cluster is idle.
 const indexRest = 9
 
-// packIndexer writes the catalogs that are missing or damaged during a session. After an upgrade, all of them can be missing.
-// So it has its own goroutine beside the maintenance rounds, and cannot delay an erasure.
+// packIndexer writes the catalogs that are missing or damaged. It belongs to a [session], the leader's work on the archive under
+// one configuration. After an upgrade, all catalogs can be missing. So it has its own goroutine beside the rounds of maintenance,
+// and cannot delay the erasure of deleted content.
 type packIndexer struct{ *session }
 
 // run works until ctx ends.
@@ -211,6 +215,7 @@ func (s packIndexer) writeDerived(ctx context.Context, pack *fsm.Pack) error {
 	if err != nil {
 		return err
 	}
+	// Reading the pack takes time, so check that this node is still the leader and owns the folder.
 	if err := s.mayWrite(ctx); err != nil {
 		return err
 	}
@@ -223,16 +228,18 @@ func (s packIndexer) writeDerived(ctx context.Context, pack *fsm.Pack) error {
 // newCatalog returns a builder that never pauses: the function with which a caller could throttle it does nothing.
 func newCatalog() *index.Builder { return index.NewBuilder(func() error { return nil }) }
 
-// buildIndex reads the runs of a committed pack. If one of them is deleted later, the pack is rewritten.
+// buildIndex reads the runs of a committed pack, and returns its catalog and the rows of its tables. If one of the runs is
+// deleted later, the pack is rewritten.
 func (s packIndexer) buildIndex(ctx context.Context, pack *fsm.Pack) (*index.Builder, *packRows, error) {
 	runs, err := s.State.PackRuns(ctx, pack.ID)
 	if err != nil {
 		return nil, nil, err
 	}
+	// A pack writer fills the catalog and the rows from the runs that are added to it. The pack that it writes is not needed.
 	catalog, w := newCatalog(), s.State.NewPackWriter(io.Discard)
 	rows := s.collectRows(w)
 	w.Index(catalog)
-	ctx = s.withPackIfSmall(ctx, pack)
+	ctx = s.withPackIfSmall(ctx, pack) // one download then serves all runs, unless the pack is very large
 	for _, run := range runs {
 		if err := w.Add(ctx, run.SID); err != nil && !errors.Is(err, event.ErrRunDeleted) {
 			return nil, nil, err

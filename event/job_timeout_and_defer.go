@@ -127,7 +127,7 @@ var endStatuses = [...]Status{StatusCompleted, StatusWaiting, StatusCancelled, S
 // EveryEnd has all statuses with which a run can end.
 const EveryEnd StatusSet = 1<<len(endStatuses) - 1
 
-// SetOf returns the set of these statuses. ok is false if no run ends with one of them.
+// SetOf returns the set of these statuses. It leaves out a status with which no run can end, and ok is then false.
 func SetOf(statuses ...Status) (set StatusSet, ok bool) {
 	ok = true
 	for _, status := range statuses {

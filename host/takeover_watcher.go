@@ -16,7 +16,7 @@ import (
 type runWatcher struct{ *Host }
 
 const (
-	// attemptsInWindow is how often a host at least looks for a run without a host before the cluster ends it.
+	// attemptsInWindow is the least number of times that a host looks for a run while that run waits for a takeover.
 	attemptsInWindow = 3
 	// maxAttemptPause limits the time between two attempts if the window is long, because a user waits for the run.
 	maxAttemptPause = 20 * time.Second

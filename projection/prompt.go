@@ -32,13 +32,17 @@ func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
 	return p.ForPromptWith(transcript, later, nil)
 }
 
-// ForPromptWith is ForPrompt for a prompt that also gets the model's stored replies: see [export.Options.Answers]. With
-// [Packing.Weighed], the reasoning of these replies counts for the limit, as far as the transcript has it.
+// ForPromptWith is ForPrompt for a host that has stored the model's replies in the provider's own format. The conversion later
+// puts these replies in place of the messages that show them: see [export.Options.Answers]. Here they matter only for the size.
+// If [Packing.Weighed] is set, their reasoning counts for the limit, as far as the transcript has it.
 func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) Rehydration {
 	msgs := transcript.(*transcriptFold).history()
+	// Group the messages. activityGroup decides which activities are kept.
 	groups := groupsWith(msgs, activityGroup)
 	addOmissionNote := withSystemOmissionNote
-	// A run that began under older rules must get the same prompt as then, because the names of its steps depend on it.
+	// In an OlderRun, which began before event.LevelLifetimes, the note is a system message and the roles need not alternate.
+	// Such a run must keep its prompt, because the names of its steps depend on it. In a newer run, user and assistant take
+	// turns: the note gets a role that fits, and room is reserved for the placeholders of missing replies.
 	if !p.OlderRun {
 		addOmissionNote = withOmissionNote
 		reserveAlternationNotes(groups)
@@ -58,6 +62,7 @@ func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) 
 }
 
 // PromptOptions returns the options with which [export.Convert] makes a valid prompt from the result of [Packing.ForPrompt].
+// An OlderRun keeps its former prompt: its roles need not alternate, and it gets only the files that Chat Completions takes.
 func (p Packing) PromptOptions() export.Options {
 	return export.Options{Alternate: !p.OlderRun, ChatFilesOnly: p.OlderRun}
 }
@@ -66,7 +71,8 @@ func (p Packing) PromptOptions() export.Options {
 // activities. Such an activity must be kept, because a reply can consist of nothing else. The group has content only for a picture.
 func activityGroup(m *message) []messageGroup {
 	kind := decoded(m.activityType)
-	// A message that has come back from an envelope, or that is marked as untrusted, is never part of a prompt.
+	// Leave out other kinds of activity, and untrusted ones. Also leave out one that came from an envelope, which a client has
+	// sent back as the input of a run.
 	if kind != "file" && kind != "custom" || m.isFromEnvelope() || m.untrusted() {
 		return nil
 	}

@@ -32,7 +32,9 @@ func (n *Node) shutdown() error {
 	if wasLeader {
 		n.leaderTransfer.awaitNewLeader()
 	}
+	// From here on, calls that still wait for Raft give up with ErrClosed.
 	close(n.abort)
+	// Wait for the running checks of the leadership, because Raft may not respond to them after its shutdown.
 	n.quorumCheck.close()
 	err := n.release()
 	n.background.Wait()
@@ -57,6 +59,7 @@ func waitFor(ctx context.Context, g *sync.WaitGroup) bool {
 // release closes Raft, the network and the files, as far as they are open. Open uses it, too.
 func (n *Node) release() error {
 	var errs []error
+	// First close this node's clients for calls to other nodes, which exist together, and its server for their calls.
 	if n.proposals != nil {
 		n.proposals.Close(ErrClosed)
 		n.requests.Close(ErrClosed)
@@ -64,7 +67,7 @@ func (n *Node) release() error {
 	if n.server != nil {
 		n.server.Close()
 	}
-	n.repairSource.Close()
+	n.repairSource.Close() // the copy of the state that a damaged node may be fetching
 	// The network closes while Raft shuts down, because Raft may be reading a snapshot from it.
 	var down raft.Future
 	if n.raft != nil {
@@ -79,9 +82,11 @@ func (n *Node) release() error {
 			n.cfg.OnStopped()
 		}
 	}
+	// matching is the transport's layer that forwards incoming messages to Raft. It must outlast Raft.
 	if n.matching != nil {
 		n.matching.Stop()
 	}
+	// Wait until the trimming of the log no longer uses the stores.
 	if n.log != nil {
 		n.log.Stop()
 	}

@@ -14,6 +14,8 @@ import (
 // [event.Retention.ForgetAfterMs], the cluster removes ("forgets") them, so that the id can be used again.
 //
 // A new run with an old id must have none of the old run's epochs. So the cluster counts "cycles", and each cycle gives higher epochs.
+//
+// The functions change an [Overlay], which holds the changes that are not on disk yet.
 
 // forgetting is the part of [Meta] that a cluster has once ForgetAfterMs was set.
 type forgetting struct {
@@ -34,8 +36,8 @@ func (m *Meta) tombstoneTime() event.Time {
 	return m.Now
 }
 
-// deletedBy returns a time at which the run of a tombstone was already deleted. A tombstone without a time is older than the
-// moment at which forgetting was switched on.
+// deletedBy returns a time at which a run was already deleted. tombstone is the time in its tombstone. If that is 0, the run was
+// deleted before forgetting was switched on.
 func (m *Meta) deletedBy(tombstone event.Time) event.Time {
 	return cmp.Or(tombstone, m.Forgetting.Since)
 }
@@ -52,8 +54,9 @@ func (m *Meta) beginCycle() {
 	m.Forgetting.Cycle, m.Forgetting.CycleBegan = m.Forgetting.Cycle+1, m.Now
 }
 
-// DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now, and when that number can
-// grow. The parameter most limits how many positions it reads.
+// DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now. next is when to ask again: m.Now
+// if the search has stopped after most positions, and [Never] if time alone makes no further one due. t.First is the thread's
+// first position that is not forgotten, and t.Next the one after its last.
 //
 // Unless the whole thread is forgotten, the last of its expired positions stays: if three have expired, two are due. That
 // tombstone tells a reader whose cursor points there whether it has missed events. In the loop, due counts the expired
@@ -92,7 +95,7 @@ func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
 	if o.Meta.deletedBy(n.DeletedAt) >= o.Meta.Forgetting.CycleBegan {
 		o.Meta.beginCycle()
 	}
-	o.SetName(id, NameEntry{})
+	o.SetName(id, NameEntry{}) // the zero entry means that the id is not in use
 	o.countRunName(id, -1)
 	o.Grow(32) // an estimate of the bytes that this adds to the next flush
 	o.ForgottenRuns = append(o.ForgottenRuns, n.SID)
@@ -110,7 +113,7 @@ func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int
 			o.Meta.beginCycle()
 		}
 		o.countThreadName(thread, -1)
-		head = ThreadHead{}
+		head = ThreadHead{} // the zero head means that the thread is forgotten
 	}
 	if o.Heads[thread] == nil {
 		o.Grow(len(head.ID) + len(head.Metadata) + 64) // 64 is an estimate for the head's other fields
@@ -141,7 +144,8 @@ func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays 
 	return err
 }
 
-// writeForgotten removes forgotten keys. It also marks each forgotten run, so that package upkeep later removes its deleted head.
+// writeForgotten removes forgotten keys. A forgotten run still has the key of its head, with a value that says "deleted". So this
+// also marks each such run, and package upkeep later removes that key.
 func (w *Writer) writeForgotten(o *Overlay) {
 	for key := range o.removed {
 		w.del([]byte(key))

@@ -10,8 +10,11 @@ import (
 )
 
 // A run with a caller is a child that another run has created, in a thread of its own. A root thread is one whose newest run has no
-// caller. The index of root threads lists them by their activity and by their ids, so that a list of threads without children need not
-// read the children's threads. It only names candidates: if a user has written into the thread of a child, the index has that thread too.
+// caller. The index of root threads lists them by their activity and by their ids, so that a list that hides children need not read
+// their threads. The index has the thread of a child, too, if a user has started the newest run there. Its entries are only
+// candidates for such a list.
+//
+// An overlay has the changes that are in memory, until a flush writes them to Badger.
 //
 // Each node builds its own index, and exports do not contain it. An older version can have left outdated entries. So
 // building first removes all entries, and flushes add none meanwhile.
@@ -57,7 +60,7 @@ func isStoredChild(txn *badger.Txn, t *ThreadHead) (bool, error) {
 	return r != nil && r.Caller() != "", err
 }
 
-// rootThreads writes what an overlay changes in the index. txn shows the state before the overlay.
+// rootThreads writes the changes of the index that follow from an overlay. txn shows the state before the overlay.
 func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
 	children := ChildThreads(o)
 	for id, t := range o.Threads {
@@ -112,14 +115,14 @@ func (w *Writer) updateRootThread(id event.ThreadID, fp Fingerprint, c rootChang
 // third reads the heads of threads, and enters them.
 var rootPhases = []byte{KeyRootActivity, keyRootID, keyThreadHead}
 
-// keepsRootThreads reports whether flushes write the index. They do so from the last phase of building on. s.roots.from is the
-// key at which building continues, and its first byte tells the phase.
+// keepsRootThreads reports whether flushes write the index. They do so from the last phase of building on. s.roots is the
+// progress of building: from is the key at which it continues, and the first byte of that key tells the phase.
 func (s *Store) keepsRootThreads() bool {
 	return len(s.roots.from) > 0 && s.roots.from[0] == keyThreadHead
 }
 
 // IndexRootThreads continues to build the index, if it is not complete: for a new state, for one that an older version has
-// written, and after a restore. The parameter most limits the keys that it reads.
+// written, and after a restore. The parameter most limits the keys that it reads. did is false if the index was complete already.
 func (s *Store) IndexRootThreads(most int) (did bool, err error) {
 	if s.roots.whole {
 		return false, nil
@@ -181,8 +184,8 @@ func (s *Store) HasRootThreads(txn *badger.Txn) (bool, error) {
 	return p.whole, err
 }
 
-// RootThreadIDs returns the ids in the index that begin with prefix, like [Store.ThreadIDs]. The index must be complete. If there
-// are more than most, it returns none, and false.
+// RootThreadIDs returns the ids in the index that begin with prefix, like [Store.ThreadIDs]. The index must be complete. whole
+// says that ids has all of them. If there are more than most, ids is nil and whole is false.
 func RootThreadIDs(txn *badger.Txn, prefix string, most int) (ids []event.ThreadID, whole bool) {
 	if ids = appendIDs(nil, txn, keyRootID, prefix, most); len(ids) > most {
 		return nil, false

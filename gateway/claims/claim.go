@@ -37,15 +37,16 @@ type claimRequest struct {
 
 	messageBytes int           // the response omits a longer history. The host may have most of it cached, and reads the rest itself
 	summary      summary.Query // whether a summary replaces the older messages of each history
-	// confirmed is set by a host that wants to see expired leases before it takes them over, because they can be its own. It
-	// is the confirmation from the last response, or any other text at first. See self_takeover_guard.go.
+	// confirmed guards a host against taking over expired leases on which it still works itself: see self_takeover_guard.go.
+	// Empty means no guard. With any other text, such as "none", the response first lists the expired leases, together with a
+	// hash. The host allows their takeover by repeating the claim with that hash.
 	confirmed string
 }
 
 // claimOutcome is what a request has got: runs, or leases whose takeover the host must confirm.
 type claimOutcome struct {
 	event.ClaimResult
-	index       uint64        // a log entry at which the runs were ready
+	index       uint64        // a log entry that this node must apply before it reads the runs for the response
 	waited      time.Duration // the leases began at least this long after the request
 	unconfirmed confirmationRequest
 }
@@ -81,6 +82,7 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A takeover window (takeoverMs) is how long a run waits for another host after it has lost this one.
 	cmd := event.ClaimRuns{
 		Holder: event.HolderID(o.Required("holder")), Agent: event.AgentName(o.ID("agent")),
 		LeaseMs:      o.NumberOr("leaseMs", request.DefaultLeaseMs, api.MinLease.Milliseconds(), request.MaxLeaseMs),
@@ -99,7 +101,8 @@ func (api *API) parse(c *gin.Context) (*claimRequest, error) {
 	if leaves && (instance == event.Instance{} || most > 0) {
 		q.Fail("leaves", "needs an instance, and max 0")
 	}
-	// beginningsBytes is the most that a response includes for the start of its runs, so a higher limit would be useless.
+	// A response has at most beginningsBytes of data with which the host begins its runs, such as their histories. So a
+	// higher messageBytes would be useless.
 	messageBytes, summaryQuery := q.Count("messageBytes", math.MaxInt, 0, beginningsBytes), summary.QueryOf(q)
 	confirmed := q.ID("confirmed")
 	if q.Err != nil {
@@ -155,6 +158,7 @@ func (api *API) awaitRuns(c *gin.Context, r *claimRequest) (got claimOutcome, er
 		if u, needed := r.needsConfirmation(picked.Expired); needed {
 			return claimOutcome{unconfirmed: u}, nil
 		}
+		// If this node must acquire picks, do that now. Without picks, got stays without runs.
 		got = claimOutcome{index: picked.Index, waited: time.Since(began)}
 		if err == nil && len(picked.Picks) > 0 {
 			got.ClaimResult, err = api.acquire(c, r.command, picked.Picks)

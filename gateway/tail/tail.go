@@ -14,7 +14,7 @@ import (
 // tail streams a run to one reader. The reader gets every event after its cursor, once and in order: first the
 // stored events, then new ones as they arrive. A tail is only woken when there is something new, and then
 // reads from its own offset. So nothing is queued for it, and it holds at most one part of the run in memory. While it
-// waits at the end of the run, a [fanOut] can write to its reader.
+// waits at the end of the run, a [fanOut] can write to its reader: that sends each new event to all tails that wait there.
 //
 // A tail ends after the terminal event, after the last stored event if it does not follow the run (Finite), between two events
 // when the gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
@@ -35,9 +35,9 @@ type tail struct {
 	rejoinScope      *event.Scope       // the client got a snapshot of this scope in an earlier request, and now reconnects
 	known            []string           // ids of the messages that a joining client already has
 	converter        *projection.Joined // converts events so that they fit the client's snapshot; nil without a snapshot
-	scope            event.Scope        // of the client's snapshot, from this request or an earlier one
+	scope            event.Scope        // that of joinScope or rejoinScope; connect.go sets it with converter
 	buffer           *sharedBuffer      // what this tail shares with the run's other tails; nil: nothing
-	awaitsFirstEvent bool               // a joining client must get the thread's state before the run's first event
+	awaitsFirstEvent bool               // set by [API.Connect]: the snapshot is delayed until the run has an event
 
 	sent int // the number of events that were sent
 }
@@ -57,6 +57,7 @@ func (t *tail) serve() error {
 
 // run streams from the first read to the end.
 func (t *tail) run(ctx context.Context) error {
+	// Begin calls locate, and can repeat it while there is no leader. found is false if it gives up, with or without an error.
 	var page event.Page
 	found, err := t.Begin(ctx, func() (err error) {
 		page, err = t.locate(ctx)
@@ -118,6 +119,8 @@ func (t *tail) step(ctx context.Context) (flow.Next, error) {
 
 // receive lets the run's fan-out write to the reader. The tail only does what the fan-out cannot do.
 func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
+	// r decides who writes to the reader: this tail after r.resume, and the fan-out after an r.pause at the end of the run.
+	// Both calls pass the cursor on.
 	r := t.buffer.fanOut.add(t, direct)
 	defer r.Close()
 	// From here on, the fan-out wakes this tail, and only if the tail has something to do.
@@ -164,6 +167,7 @@ func (t *tail) start(ctx context.Context, located *event.Page) error {
 		}
 		return t.Open()
 	}
+	// Under [API.Connect], a snapshot needs the run's first event, so wait for it.
 	if err := t.awaitFirst(ctx); err != nil {
 		return err
 	}
@@ -225,6 +229,7 @@ func (t *tail) sendNextPart(ctx context.Context) (event.Page, error) {
 // sendShared writes the run's newest events, which were read and encoded once for all its tails. It returns false
 // if this tail must read by itself, because it is the only one or has other events to send.
 func (t *tail) sendShared(ctx context.Context) (page event.Page, done bool, err error) {
+	// s has the encoded events from the cursor on. It is nil after an error, and if this tail must read by itself.
 	s, err := t.buffer.upTo(ctx, t.api.Reader, t.Watch.Version(), t.sel.from)
 	if s == nil {
 		return page, err != nil, err

@@ -39,6 +39,7 @@ type callRequest struct {
 
 // call is POST /v1/runs/{runId}/calls. It creates the children that do not exist, and responds with the state of all.
 func (api *API) call(c *gin.Context) error {
+	// writer names the calling run, and the epoch under which the host claims to hold it.
 	writer, err := hostOf(c)
 	if err != nil {
 		return err
@@ -176,6 +177,7 @@ func (c *callRequest) setThread(thread event.ThreadID) {
 func (api *API) create(ctx context.Context, caller *event.Run, calls []callRequest) error {
 	var creations errgroup.Group
 	creations.SetLimit(creationsAtOnce)
+	// indexes has the log index of each call's command, or 0 without one. retried is used only if the caller is a retry.
 	indexes, retried := make([]uint64, len(calls)), api.retriedCaller(ctx, caller)
 	for i := range calls {
 		c := &calls[i]
@@ -185,8 +187,8 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []callReque
 			}
 			continue
 		}
-		// The child can exist already, if the host repeats its request or replays the run. Then the call gets that child's state,
-		// even if parseCall has found an invalid field in this request.
+		// The child can exist already, if the host repeats its request or replays the run. Called then returns an id. The call
+		// gets that child's state, even if parseCall has found an invalid field in this request.
 		if id, ended, err := api.Waits.Called(ctx, c.child.Thread); id != "" && err == nil {
 			c.refused = nil
 			// The caller is the retry of a failed run, and finds an ended child. If that child had failed, it is retried, too.
@@ -202,6 +204,7 @@ func (api *API) create(ctx context.Context, caller *event.Run, calls []callReque
 	if err := creations.Wait(); err != nil {
 		return err
 	}
+	// Wait until this node has applied the last of the commands.
 	return api.State.Reach(ctx, slices.Max(indexes))
 }
 
@@ -287,6 +290,7 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	case run.Status != event.StatusCompleted:
 		c.Error = "the child was cancelled"
 	default:
+		// If the result is a typed object, Unset lists its fields that were not set. JSON alone would lose that.
 		c.Unset = event.UnsetOfResult(record)
 		// Use the value that the agent has returned, or else the result in RUN_FINISHED, or else null.
 		if c.Value = event.Returned(record); c.Value == nil {
@@ -316,7 +320,7 @@ func callEnd(run *event.Run) event.Time {
 
 // lastRecord returns the step record directly before the terminal event of a run, or nil.
 func (api *API) lastRecord(ctx context.Context, run *event.Run) ([]byte, error) {
-	// Read at most one record. The limit of 1 byte does not cut it.
+	// The two limits are one record and one byte. The first record is returned whole, even if it is larger.
 	last, err := api.Runs.StepRecords(ctx, run.RunID, *run.TerminalOffset-1, 1, 1)
 	if err != nil || len(last.Records) == 0 {
 		return nil, err

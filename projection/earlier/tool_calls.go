@@ -22,8 +22,8 @@ import (
 type toolFinder struct {
 	*interruptHistory
 	log         Log
-	transcripts map[*Run]projection.Fold
-	err         error // of the first transcript that could not be read
+	transcripts map[*Run]projection.Fold // by the last run of a branch. The key nil has the empty transcript
+	err         error                    // of the first transcript that could not be read
 }
 
 // findTools returns the tool steps that the present run continues, one for each call. Only a tool for the call of a previous run
@@ -46,6 +46,7 @@ func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step
 			byCall[call.ID] = &step{call: call}
 			steps = append(steps, byCall[call.ID])
 		}
+		// Record whether the earlier run had the same decision about this call as the present run, such as an approval.
 		p.sameDecision = f.sameDecision(p.run, call.ID)
 		byCall[call.ID].add(p)
 	}
@@ -74,7 +75,8 @@ func (f *toolFinder) toolsOfAll(journals []*journal) (tools []part) {
 	for _, j := range journals {
 		for _, p := range f.toolsOf(j) {
 			id, _ := callOf(p.name)
-			// A tool that hides its output has a step "execute:<id>". If the transcripts have no call with that id, it is no tool.
+			// The step of a tool is usually named "tool:<id>". It is "execute:<id>" if readers must not see the step's value. Such
+			// a step is no tool if the transcripts have no call with that id.
 			if hidesOutput(p.name) && f.wasReopened(j.run) && !f.callMeantBy(j.run, id).Known {
 				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
 			} else {
@@ -90,7 +92,7 @@ func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 	seen := map[string]bool{}
 	indexes := map[string]int{} // of each tool in tools
 	for _, r := range j.records {
-		// The first record of a tool decides whether the tool counts.
+		// The first record of a tool decides whether the tool counts. callInRun says that j's own run has made the call.
 		if isToolStep(r.name) && !seen[r.name] {
 			seen[r.name] = true
 			if !r.callInRun || f.hasFinishedEdit(j, r) {
@@ -105,7 +107,8 @@ func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 			}
 		}
 	}
-	// If a run ends with an interrupt while a tool is open, that tool has raised it. It waits, and was not cut off.
+	// Leave out the tools that have only begun, if the run has ended with an interrupt (StatusWaiting). Such a tool has raised
+	// the interrupt. It waits, and was not cut off.
 	return slices.DeleteFunc(tools, func(p part) bool {
 		return j.run.Status == event.StatusWaiting && !slices.ContainsFunc(p.records, func(r *record) bool { return r.name == p.name && r.kind != begin })
 	})
@@ -126,16 +129,17 @@ func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
 		!projection.CallWithID(f.transcript(j.run.Follows), call.ID).Answered
 }
 
-// openCalls returns the calls that the open interrupts name, and those that a run has begun after it had resumed one.
-// It describes them as the branch before the present run has them.
+// openCalls returns the calls whose tools the present run may have to continue. These are the calls named by the interrupts that
+// it resumes or that are open again, and the calls whose tools a reopened run has begun without a decision about them. It
+// describes them as the branch before the present run has them.
 func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
 	// original is a call as an earlier run saw it, and current is the call with that ID just before the present run. isResumed
 	// says that the present run resumes the interrupt to which the call belongs.
 	add := func(original projection.Call, isResumed bool) {
 		current := projection.CallWithID(f.transcript(f.present.Follows), original.ID)
 		current.OriginalID = original.OriginalID
-		// If it does not, the call counts only if it is unchanged and no later call has reused its id. Otherwise the present run
-		// means the newer call with this id.
+		// Without isResumed, the call counts only if it is unchanged and no later call has reused its id. Otherwise the present
+		// run means the newer call with this id.
 		if (isResumed || sameCall(original, current) && !current.Reused) && !slices.Contains(calls, current) {
 			calls = append(calls, current)
 		}

@@ -96,7 +96,7 @@ func overtakenApprovals(ctx context.Context, s *state.State, thread event.Thread
 	if err != nil {
 		return 0, nil, err
 	}
-	// Find the newest run of the thread, not counting the resuming run itself. Each begins with the newest, and stops at false.
+	// Find the newest run of the thread, not counting the resuming run itself. t.Each goes backwards while it gets true.
 	var newest stored.StreamID
 	err = t.Each(ctx, "", func(r *stored.Run) bool {
 		newest = r.SID

@@ -11,9 +11,10 @@ import (
 // The rules that close interrupts for good, after a cancel or an edit. run_thread.go records interrupts and their
 // decisions.
 //
-// Normally an interrupt opens again if the run that resumed it does not succeed. In stored names, a "question" is an interrupt,
-// Stays marks an interrupt that must not open again.
-// AskedBy is the run that raised it, and Answered the run that resumed it. Asks is true for a child run with a pending interrupt.
+// Normally an interrupt opens again if the run that resumed it does not succeed. Its field Stays prevents that.
+//
+// Stored names use older words: a "question" is an interrupt, AskedBy is the run that raised it, and Answered is the run that
+// resumed it. A child is a run that another run, its caller, has started. Asks is true for a child with a pending interrupt.
 
 // cancelWithQuestions cancels a run together with its pending interrupts. It starts no run, so no agent can mistake the
 // cancel for a decision.
@@ -29,7 +30,8 @@ func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.R
 	// nothing to cancel then, and cancelRun returns the refusal.
 	case !r.Ended() || !closed:
 		return cancelRun(tx, (*event.CancelRun)(c))
-	case r.Asks(): // r is a child, and its caller must not wait for a decision that cannot come
+	case r.Asks(): // r is a child, so end its call: the caller must not wait for a decision that cannot come
+		// StopCaller is the stored reason for a cancel, as opposed to a timeout or an expiry.
 		if err := closeInterrupts(tx, r, event.StopCaller); err != nil {
 			return event.Result{}, err
 		}
@@ -84,6 +86,7 @@ func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
 // child can go on only with a decision.
 func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	switch {
+	// An older cluster does not have this rule. And an edit cancels the interrupt, so any other decision is no edit.
 	case tx.level < event.LevelConversations, i.Status != event.InterruptCancelled:
 		return false, nil
 	// r begins no branch, or is a child.

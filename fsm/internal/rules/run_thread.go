@@ -11,12 +11,14 @@ import (
 // The rules for the state of a thread, which changes only with its runs. That state is the list of runs, and the interrupts.
 //
 // An interrupt is pending from the end of the run that raised it until a later run resumes it with a decision. If that later run fails,
-// the interrupt usually opens again. If it does not, the decision "stays".
+// the interrupt usually opens again. In some cases it remains closed, and the decision "stays": see [reopenInterrupts].
 //
-// Stored names use older words: an "answer" is a decision, AskedBy is the run that raised an interrupt, Answerer and Answered identify
-// the run that resumed it, and a "place" is a position in the thread. The overlay holds the changes that are not on disk yet.
-// An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers). In a thread's head, Live is the number of its
-// runs, and Next the position of the next one.
+// Stored names use older words: an "answer" is a decision, and a "place" is a position in the thread. Of an interrupt, Asked and
+// AskedBy are the id and the stream id (SID) of the run that raised it. Answerer and Answered are those of the run that resumed it.
+// An event's Dialogue lists the interrupts that it raises (Asked) or resumes (Answers).
+//
+// In a thread's head, Live is the number of its runs, and Next the position of the next one. The overlay (tx.changes) holds the
+// changes that are not on disk yet. tx.level is the cluster's feature level: a rule applies only from the level that has added it.
 //
 // A child is a run that a step of another run, its caller, has started and can wait for. That relation is a "call".
 
@@ -62,7 +64,7 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// leaveThread removes a deleted run from its thread. Its position is not used again.
+// leaveThread removes a deleted run from its thread. Its position is not used again. purged says that retention has deleted it.
 func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {
@@ -166,6 +168,7 @@ func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.In
 // comesLate reports whether a decision must be refused because its interrupt has expired. A user may still cancel an expired interrupt,
 // unless it belongs to a child run whose call has failed by the expiry: that child must not continue.
 func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event.Answer) (bool, error) {
+	// A retry is never late: it may repeat the decision of the run that it retries.
 	if !i.Terms.Expired(tx.clock().TimeOfDay()) || r.RetryOf() != "" {
 		return false, nil
 	}
@@ -226,7 +229,9 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 				continue
 			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
-			// The decision lets a tool run. Pinned records that it names the interrupted run. See run_approval.go.
+			// The decision lets a tool run. Pinned says that the decision also names the interrupted run, so the approval must not
+			// count if another run uses the interrupt's id. A change of t.Approvals outdates a node's review of another approval.
+			// See run_approval.go.
 			if decision := decisions[i.ID]; decision.Permits {
 				i.ApprovedBy, i.Pinned = r.SID, decision.AskedBy != ""
 				t.Approvals++
@@ -252,6 +257,7 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 				return err
 			}
 			i := stored.Interrupt{ID: id, Terms: terms[id], Call: calls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
+			// An older cluster ignores the term that a decision must say "approved": true or false.
 			i.Terms.ExpectsApproval = i.Terms.ExpectsApproval && tx.level >= event.LevelLifetimes
 			if replaced != nil && tx.level >= event.LevelConversations {
 				carryOver(&i, replaced) // keeps the approval of the older interrupt
@@ -263,8 +269,12 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 }
 
 // reopenInterrupts makes the interrupts that a run resumed pending again, because the run did not succeed.
-// If the run's cleanup has begun, its decisions stay instead, because another decision would build on things that are gone. They also
-// stay after [cancelWithQuestions], and if [replacesInterruptedRun] is true for the run.
+//
+// The decisions stay instead in three cases:
+//   - The run has cleanups: children that start after its failure, for example to undo its effects. Another decision would
+//     build on things that are gone.
+//   - [cancelWithQuestions] has set Stays.
+//   - The run is an edit that has replaced the interrupted run: see [replacesInterruptedRun].
 func reopenInterrupts(tx *transaction, r *stored.Run) error {
 	if !state.ReopensInterrupts(r) {
 		return nil
@@ -289,9 +299,8 @@ func reopenInterrupts(tx *transaction, r *stored.Run) error {
 		if err != nil {
 			return err
 		}
-		// The interrupt stays closed if Stays is set, or if an edit has replaced the interrupted run. Stays also tells later runs
-		// that the tool may have run, so that they look for its step records. After an edit, that is needed only if the call was
-		// approved. Without an approval, the tool has done nothing.
+		// Stays has a second use: it tells later runs that the tool may have run, so that they look for its step records. So
+		// an edit sets it only if the call was approved. Without an approval, replaced alone keeps the interrupt closed.
 		i.Stays = i.Stays || r.Dispatch.OrZero().Cleanups > 0 || replaced && i.ApprovedBy != stored.StreamID{}
 		if !i.Stays && !replaced {
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0

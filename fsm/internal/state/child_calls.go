@@ -12,11 +12,12 @@ import (
 // cleanup has begun, and whether the interrupts that it resumed open again.
 //
 // Each call has its own thread, and the first child has that thread's id. A run with the status waiting has ended with an interrupt.
-// The runs of a call have a Dispatch.Caller: the run that has made the call. Results named ended say whether the call has ended.
+// The runs of a call have a Dispatch.Caller: the run that has made the call. Dispatch.Stop says why the cluster has stopped a run
+// or has closed its interrupts, for example after a timeout.
 
 // FindCall returns the run that decides the call with that thread. This is the child or, after an interrupt, the run that
-// resumes it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
-// and readers use it, so that they agree.
+// resumes it, or the retry of such a run. ended says whether the call has ended. If that run is deleted or was never created,
+// r is nil and the call has ended. Apply and readers use it, so that they agree.
 func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err error) {
 	r, err = s.FindRun(event.RunID(thread))
 	switch {
@@ -33,13 +34,14 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 // followCall goes from the child r through the runs that resume or retry it. Its results are those of [FindCall].
 func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
 	for {
+		// r has ended with an interrupt. Go on with the run that has resumed it, if there is one.
 		if r.Status == event.StatusWaiting {
 			if r, ended, err = findResumingRun(s, r); r == nil || err != nil {
 				return r, ended, err
 			}
 		}
-		// r has resumed an interrupt and did not succeed. So the interrupt opened again, and a later run can have resumed it. Below
-		// LevelEndings, the call does not follow such a run. If there is none, findResumingRun returns r itself.
+		// If r has resumed an interrupt and did not succeed, the interrupt has opened again. From LevelEndings on, the call
+		// follows a later run that resumes it once more. Without a later run, findResumingRun returns r itself.
 		if ReopensInterrupts(r) && s.Roster.Load().Level >= event.LevelEndings {
 			next, _, err := findResumingRun(s, r)
 			if next == nil || err != nil {
@@ -50,8 +52,8 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 				continue
 			}
 		}
-		// A run that has not failed decides the call. If it has ended with an interrupt, the call stays open, unless the cluster has
-		// closed that interrupt. Dispatch.Stop then has the reason.
+		// A run that has not failed decides the call. The call ends with that run, unless the run has ended with an interrupt
+		// that the cluster has not closed (StopNone).
 		if !r.Failed() {
 			return r, r.Ended() && (r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone), nil
 		}
@@ -65,7 +67,10 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 }
 
 // findResumingRun follows a call from r through the later runs of its thread, as long as each ends with an interrupt. It returns
-// the first one that does not, or else the last interrupted one. It returns nil if the run that resumed that one is deleted.
+// one of these:
+//   - The first run that has not ended with an interrupt. ended says whether this run is over.
+//   - Otherwise the last run of the call, which can be r, and false.
+//   - nil and true, if a deleted run has resumed the interrupt of that last run.
 func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
 	t, err := s.FindThread(r.Thread)
 	deleted := false // a run after r is deleted
@@ -85,9 +90,10 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 			return r, r.Ended(), nil
 		}
 	}
-	// A run after the last interrupted one is deleted. If the interrupt is still pending, that run was no part of the call.
+	// A run after r is deleted. If r has no pending interrupt, the deleted run has resumed it, and the call has ended without a
+	// run. Otherwise the deleted run was no part of the call.
 	if deleted && err == nil {
-		if isPending, err := s.hasPendingInterrupt(r, s.LoadInterrupts); !isPending { // the deleted run has resumed the interrupt
+		if isPending, err := s.hasPendingInterrupt(r, s.LoadInterrupts); !isPending {
 			return nil, true, err
 		}
 	}
