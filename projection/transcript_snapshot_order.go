@@ -155,7 +155,7 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 	return at
 }
 
-// runOf returns the number of the run that has brought a message. Later runs have higher numbers, and s.ids.run is the current one.
+// runOf returns the number of the run that has brought a message. Later runs have higher numbers. s.ids.run is the current one.
 func (s *snapshotMerge) runOf(m *message) uint64 { return s.ids.runOf(keyOf(m.id)) }
 
 // contentKey is the same for a message and its copy with a new id.

@@ -258,8 +258,8 @@ func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 }
 
 // blocksApproval reports whether an open run has started the call of an interrupt, or has given it a result. A run that has written
-// nothing since the interrupted run began is idle, and does not count from [event.LevelIdleRuns] on. Usually the program that wrote
-// it has died, and the interrupted run is a second attempt at the same reply.
+// nothing since the interrupted run began is idle, and does not count from [event.LevelIdleRuns] on. Usually the writer of
+// that run has died, and the interrupted run is a second attempt at the same reply.
 func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (bool, error) {
 	r, err := tx.state.RunOf(run)
 	if err != nil {

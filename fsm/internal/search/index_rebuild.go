@@ -36,7 +36,7 @@ const (
 )
 
 // rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that are still valid. Only
-// [rebuild.update] sets fill and useArchive, so all other rebuilds add no rows. [Indexer.strip] sets stripped, to save disk space.
+// [rebuild.update] sets fill and useArchive, so all other rebuilds add no rows. [Indexer.strip] sets stripped, to save space.
 type rebuild struct {
 	// scan reads rows and events of runs. Its pace is the throttle: pace.step rests when the work has used its share of the CPU.
 	*scan
