@@ -82,6 +82,7 @@ func (s *session) copyInherited(ctx context.Context, interrupted func() bool) er
 			return errInterrupted
 		}
 		err := s.rewrite(ctx, pack.ID)
+		// ErrArchiveMisplaced says that the pack's whole folder is missing, so that cluster's other packs are not tried.
 		absent[pack.ID.Cluster] = errors.Is(err, event.ErrArchiveMisplaced)
 		return unread.skip(err)
 	})

@@ -29,7 +29,8 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 	defer cancel(nil)
 	watchdog := time.AfterFunc(timeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
-	// Register the attempt until it ends, so that the client can abort it when it finds that this server hangs.
+	// Register the attempt until it ends, so that the client can abort it when it finds that this server hangs. There is one list
+	// for long polls that the server may still hold back, and one for requests that are safe to send twice (repeatable).
 	if r.isLongPoll && r.remainingWait() > 0 {
 		defer s.longPolls.Add(server, func() { cancel(errSilent) })()
 	}
@@ -53,7 +54,7 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 		return nil, &failure{err: silentOr(ctx, err), ambiguous: connections > 0}
 	}
 	defer resp.Body.Close()
-	// From here on, each arrival of data restarts the watchdog, with the time s.attempt.
+	// From here on, each arrival of data restarts the watchdog, with the time s.defaultAttemptTimeout.
 	resp.Body = watchedBody{&idleTimeoutReader{r: resp.Body, timer: watchdog, d: s.defaultAttemptTimeout}, resp.Body}
 	// net/http itself retries a request with an Idempotency-Key when a connection ends.
 	resent := connections > 1 && r.header.Get("Idempotency-Key") != ""
@@ -72,6 +73,7 @@ func (s *servers) readResponse(ctx context.Context, r *call, resp *http.Response
 	if err != nil {
 		return nil, &failure{err: silentOr(ctx, err), ambiguous: true}
 	}
+	// A proxy can respond with a success of its own, which lacks the fields that a node sends.
 	if !isFromNode(r, resp.StatusCode, body) {
 		return nil, proxyFailure(proxyProblem(resp.StatusCode, resp.Header, body))
 	}
@@ -88,7 +90,8 @@ func (s *servers) tryFirstAttempt(ctx context.Context, n int, r *call, timeout t
 	return r.firstAttempt(ctx, s.attemptTimeout(r, timeout))
 }
 
-// attemptTimeout returns how long one attempt may take until its response begins.
+// attemptTimeout returns how long one attempt may take until its response begins. left is the most that the caller allows. A
+// request that is not safe to send twice gets all of that, because it cannot be repeated once it was sent.
 func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
 	if !r.repeatable {
 		return left
@@ -99,7 +102,8 @@ func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
 // transferTime is the extra time for a request of this size: one second per MiB.
 func transferTime(size int) time.Duration { return time.Duration(size) * time.Second >> 20 }
 
-// recordResponse records a response, whose error can be nil. One response of runlog shows that the address is right.
+// recordResponse records a response, whose error can be nil. The first one that comes from a node, and not from a proxy, sets
+// s.reached: it shows that the address is right.
 func (s *servers) recordResponse(err error) {
 	if err == nil {
 		s.successes.extend() // for how long nodes have kept responding with success
@@ -110,7 +114,7 @@ func (s *servers) recordResponse(err error) {
 }
 
 // announceTimeout tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
-// in time. The header has whole seconds. They are rounded down, except that 4.95 s or more still counts as 5.
+// in time. The header has whole seconds. The timeout is rounded to tenths, and then down: 4.9 s gives 4, and 4.95 s gives 5.
 func announceTimeout(req *http.Request, timeout time.Duration) {
 	if timeout >= time.Second {
 		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(timeout.Round(time.Second/10)/time.Second)))

@@ -37,8 +37,8 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Nothing is loaded if the agent has the session as the record describes it. The same holds if the agent has it with older
-	// parameters, and a turn is running. The new parameters then wait for the end of the turn.
+	// Nothing is loaded in two cases. isCurrentIn: the process has the session open with the record's parameters, and no other
+	// host has used it since. Or the process has it open in any way while a turn runs: new parameters wait for the turn's end.
 	if p := h.agent.running(); s.isCurrentIn(p, stored, h.cfg.Name) || s.isOpenIn(p) && s.currentTurn() != nil {
 		return p, nil
 	}
@@ -57,7 +57,7 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 
 // restore opens the session in the agent's current process, and keeps stored up to date. The caller holds s.turnLock.
 func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *record) (*process, error) {
-	// If this host has no login for the agent yet, it uses the one that the session has stored.
+	// A login is the parameters of ACP's authenticate. If this host has none yet, it uses the one that the session has stored.
 	r.agent.offerLogin(stored.Login)
 	p, err := r.agent.ensureRunning(ctx)
 	if err != nil || s.isCurrentIn(p, *stored, r.name) {
@@ -82,12 +82,16 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 	if err != nil {
 		return nil, err
 	}
+	// Choices are the session's settings, such as its mode, which decides what the agent may do without a permission. The new
+	// process must get them again.
 	err = r.restoreSettings(ctx, p, s, stored.Choices)
 	if len(stored.Choices) > 0 {
-		// The updates that the settings cause are no news. They are dropped while the session still counts as loading.
+		// The updates that the settings cause are no news. So wait until the agent has been quiet for replayQuiet. Meanwhile the
+		// session still counts as loading, and its updates are dropped.
 		s.awaitQuiet(ctx, replayQuiet)
 	}
-	// A rejected mode is reported only once: the session is open, and the next prompt uses the agent's own mode.
+	// Mark the session as open, also if the agent has rejected the mode (errModeLost). So that error is reported only once, and
+	// the next prompt uses the agent's own mode.
 	if err == nil || errors.Is(err, errModeLost) {
 		s.setOpen(params)
 	}
@@ -150,7 +154,7 @@ func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, st
 // closeNative lets a process free the resources of a session, if it has the session open.
 func closeNative(ctx context.Context, p *process, s *session) error {
 	open := s.isOpenIn(p)
-	s.setOpen(nil)
+	s.setOpen(nil) // the session must be opened again, also if the agent cannot close it
 	if !open || !p.capabilities.Close {
 		return nil
 	}

@@ -27,7 +27,7 @@ const (
 // as AheadMs, and the command SetClock changes it. SetClock exists from event.LevelEndings on.
 type clockSync struct {
 	wallClock    func() time.Time
-	skips        bool // see [Config.Skips]
+	skips        bool // the node has the test clock: see [Config.Skips]
 	raft         *raft.Raft
 	statusPoller *statusPoller
 	state        interface {
@@ -123,7 +123,7 @@ func median(readings []event.Time, expected event.Time) event.Time {
 	return low
 }
 
-// aheadMs returns [event.Clock.AheadMs] for these times.
+// aheadMs returns how far the log's time is ahead of the time of day ([event.Clock.AheadMs]). Up to sameClockMs counts as 0.
 func aheadMs(logTime, timeOfDay event.Time) int64 {
 	if ahead := int64(logTime - timeOfDay); ahead > sameClockMs {
 		return ahead

@@ -21,9 +21,9 @@ type leaseChanges struct {
 	views []leaseView
 	at    map[lockOrRun]int // positions in views
 
-	agents atomic.Pointer[event.Agents] // the settings of the agents, as the lessor last saw them
+	agents atomic.Pointer[event.Agents] // the settings of the agents, which the lessor stores here for urgent
 
-	idle atomic.Bool   // the lessor has nothing to do, so every change wakes it
+	idle atomic.Bool   // lessor.checkIdle sets it while the lessor has nothing to do. Then every change wakes it
 	wake chan struct{} // has a token if there are changes for which the lessor must not wait until its next tick
 }
 
@@ -35,7 +35,7 @@ type lockOrRun struct {
 
 func newLeaseChanges() *leaseChanges { return &leaseChanges{wake: make(chan struct{}, 1)} }
 
-// applied adds what an entry changed, and wakes the lessor if the change is urgent.
+// applied adds what an entry changed, and wakes the lessor if that is idle or the change is urgent. The state machine calls it.
 func (c *leaseChanges) applied(views []leaseView) {
 	if c.add(views) && (c.idle.Load() || slices.ContainsFunc(views, c.urgent)) {
 		c.wakeLessor()
@@ -53,8 +53,9 @@ func (c *leaseChanges) wakeLessor() {
 // of a host can get a run.
 func (c *leaseChanges) urgent(v leaseView) bool {
 	if v.Ended {
-		// Either the view is about no run, and brings new settings of the agents. Or the ended run frees a concurrency slot, of its
-		// limit or of its agent, so that another run can start.
+		// Two kinds of views have Ended. One with Agents is about no run: it brings new settings of the agents, and is always urgent.
+		// The other is the end of a run. It is urgent if the run has a limit, or its agent has a concurrency, because the free slot
+		// lets another run start.
 		return v.Agents != nil || v.Offer.Dispatch.Limited() || c.agents.Load().Of(v.Offer.Dispatch.OrZero().Agent).Concurrency > 0
 	}
 	if v.State == event.LeaseStateHeld {
@@ -77,7 +78,8 @@ func (c *leaseChanges) stop() {
 	c.on, c.views, c.at = false, nil, nil
 }
 
-// add reports whether the lessor needs these views. A renewal in an older view is kept when a newer view replaces it.
+// add collects the views. It returns false if it has dropped them, because this node does not lead. A renewal in an older view
+// is kept when a newer view replaces it.
 func (c *leaseChanges) add(views []leaseView) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

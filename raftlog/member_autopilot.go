@@ -63,7 +63,7 @@ func (a *autopilot) run(ctx context.Context) {
 	}
 }
 
-// reconcile makes one round. caughtUp counts in how many rounds a member had caught up.
+// reconcile makes one round. caughtUp counts, by member id, the rounds in a row in which a member without a vote had caught up.
 func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) error {
 	ctx, cancel := context.WithTimeout(ctx, a.leaderWait)
 	defer cancel()
@@ -156,7 +156,8 @@ func (a *autopilot) updateRoster(ctx context.Context, s raft.Server, status *Sta
 	return a.members.storeMember(ctx, record)
 }
 
-// promote gives a vote to one member that should have one, if it had caught up in this round and in the last one.
+// promote gives a vote to one member that should have one, if it had caught up in this round and in the last one. index is
+// the log index of conf: Raft rejects the change if there is a newer configuration by then.
 func (a *autopilot) promote(ctx context.Context, conf raft.Configuration, index uint64, replies []memberReply, caughtUp map[string]int) error {
 	commit := a.raft.CommitIndex()
 	for i, s := range conf.Servers {

@@ -26,11 +26,12 @@ type journal struct {
 	progressEpoch event.Epoch
 	replayed      int // the number of steps that earlier hosts have called
 
-	tokens       tokens          // of all records of this run
-	made         map[string]bool // the ids of the calls that this host has stored
-	retriedCalls map[string]bool // the ids of the calls in the failed runs that this one continues
+	tokens       tokens          // the model usage in all records of this run
+	made         map[string]bool // the ids of the tool calls that this host has stored
+	retriedCalls map[string]bool // the ids of the tool calls in the failed runs that this one retries
 
-	// The following are known only if the events were read.
+	// readEvents fills the following, if readJournal needs the events. addRetried also adds to hasResult: the results that a
+	// retry keeps from the failed runs.
 	open      []span                  // the messages and tool calls that have a START and no END
 	calls     map[string]event.Offset // the first TOOL_CALL_START with each id
 	hasResult map[string]bool         // the ids of the calls with a TOOL_CALL_RESULT
@@ -63,7 +64,7 @@ func (j *journal) allNamesHavePrefix(prefix string) bool {
 }
 
 // add adds a record that this host has stored. It counts the tokens of each record. But it keeps only the records that
-// another attempt can need: those of failed attempts, and those of steps inside steps.
+// another attempt can need: those of failed attempts (r.Retry is set), and those of steps inside steps.
 func (j *journal) add(r record) {
 	j.tokens.addList(r.Usage)
 	if r.Retry != "" || prefixOf(r.name()) != "" {
@@ -102,7 +103,8 @@ func newJournal() *journal {
 	}
 }
 
-// readJournal reads a run that this host has just acquired. It also returns the steps of earlier runs that count for it.
+// readJournal reads a run that this host has just acquired. It also returns the steps of earlier runs that count for it, such
+// as a tool that a failed run has begun when it resumed the same interrupt.
 func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal, []event.EarlierStep, error) {
 	history, err := c.PastSteps(ctx, run.RunID, client.Read{Linearizable: true})
 	stored, earlier := history.Records, history.Earlier
@@ -119,9 +121,13 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 	}
 	tools, err := j.addRecords(stored)
 	j.replayed = len(j.histories.steps)
-	// The other events are read only if they are needed: for the values of tools, which are in their TOOL_CALL_RESULT, for
-	// the tool calls that earlier runs share, or for what a dead host has left open. A nil run.Open means unknown. A run with
-	// a Tail of 1 has only its RUN_STARTED.
+	// The events that are no step records are read only for one of three purposes:
+	//
+	//   - to get the values of tools, which are in their TOOL_CALL_RESULT;
+	//   - to tell a tool call of an earlier run from a new call with the same id (see inheritTool);
+	//   - to find the messages and calls that a dead host has left open. A nil run.Open means unknown.
+	//
+	// A run with a Tail of 1 has only its RUN_STARTED.
 	mayBeOpen := run.Open == nil || len(run.Open.Messages)+len(run.Open.ToolCalls) > 0
 	if err == nil && run.Tail > 1 && (len(tools) > 0 || len(earlier) > 0 || mayBeOpen) {
 		err = j.readEvents(ctx, c, run.RunID, tools)
@@ -143,7 +149,8 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 		for i := range r.Notes {
 			r.Notes[i].Usage = nil // the failed run has counted these tokens
 		}
-		// The agent need not call a step whose records are optional. A record without a name is about the run, and is left out.
+		// The agent need not call a step whose records are optional. Only the records of steps are added: one without a name is
+		// about the whole run.
 		if r.optional = stored.Optional; r.name() != "" {
 			j.histories.add(r, 0, 0) // without offset and time, which belong to the other run
 		}

@@ -23,8 +23,8 @@ type testClock struct {
 	stop  context.CancelFunc // ends follow
 }
 
-// followSkips lets the clock of a run follow the skips. claimSlot is the run's slot in the host that has claimed it, or nil if
-// the run was not claimed. All claimed runs of a host share one testClock. The caller must call the result.
+// followSkips lets the clock of a run follow the skips. claimSlot is the run's entry in the pool of the host that has claimed
+// it, or nil if the run was not claimed. All claimed runs of a host share one testClock. The caller must call end.
 func (x *execution) followSkips(h *client.Handle, claimSlot *slot) (end func()) {
 	total, ok := h.SkippedMs() // ok is false unless the node is temporary
 	if !ok {

@@ -73,7 +73,8 @@ func Open(o Options) (*DB, error) {
 			db.MaxBatchSize(), db.MaxBatchCount(), o.TxnBytes, o.TxnKeys)
 	}
 	closing := make(chan struct{})
-	// Compactions are not slowed down while tables pile up on level 0, because Badger blocks writers at three of them.
+	// The throttle slows compactions down. It must not do so while tables pile up on level 0 (urgent), because Badger blocks
+	// writers at three of them.
 	log.throttle.Store(&throttle{urgent: func() bool { return db.Levels()[0].NumTables > 1 }, closing: closing})
 	return &DB{DB: db, log: log, dir: o.Dir, filler: o.Filler, closing: closing, manifest: manifestWatch{dir: o.Dir}}, nil
 }

@@ -20,12 +20,13 @@ type Interrupt struct {
 	AskedAt event.Offset
 	Index   uint64      // in that event's list of interrupts
 	Terms   event.Terms // until when, by whom and how it can be resumed
-	Call    string      // the id of the tool call that it names, from event.LevelConversations on
+	Call    string      // the id of the tool call to decide on, if any. Stored from event.LevelConversations on
 
 	Status event.InterruptStatus
 	// Answerer is the run that has resumed the interrupt, Answered its stream id, and AnswerAt the offset of its RUN_STARTED.
-	Answerer event.RunID // while it is not pending
-	Answered StreamID    // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
+	// They apply only to an interrupt that is not pending.
+	Answerer event.RunID
+	Answered StreamID // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
 	AnswerAt event.Offset
 	// Normally, an interrupt opens again if the run that has resumed it does not succeed. Stays says that this one stays closed,
 	// for example because that run's cleanup has begun, or because it was cancelled together with its interrupts. The tool may
@@ -35,8 +36,8 @@ type Interrupt struct {
 	// A later run of the thread can raise an interrupt with the same id, which then replaces this value. The three fields below
 	// are carried over to the new value.
 
-	// ApprovedBy is the newest run that has approved an interrupt with this id, which means that its decision was no cancellation
-	// and no plain no.
+	// ApprovedBy is the newest run that has approved an interrupt with this id. Each decision counts as an approval, unless it
+	// cancels the interrupt or simply says no.
 	ApprovedBy StreamID
 	// Pinned says that the decision of ApprovedBy also names the interrupted run that it is for. So the approval must not count
 	// if another run raises an interrupt with this id.
@@ -50,8 +51,8 @@ const (
 	interruptVersion         = 1
 	interruptVersionTerms    = 2 // of an interrupt with terms: only clusters of event.LevelRetries have it
 	interruptVersionStays    = 3 // of an interrupt whose decision stays: only clusters of event.LevelEndings have it
-	interruptVersionApproval = 4 // of an interrupt that expects an approval: only clusters of event.LevelLifetimes have it
-	interruptVersionCall     = 5 // of an interrupt with a call, an approval or a FormerAsker: only clusters of event.LevelConversations have it
+	interruptVersionApproval = 4 // of an interrupt with Terms.ExpectsApproval: only clusters of event.LevelLifetimes have it
+	interruptVersionCall     = 5 // of an interrupt with Call, ApprovedBy, Pinned or FormerAsker: only clusters of event.LevelConversations have it
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
@@ -60,12 +61,12 @@ var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.In
 //
 // Layout:
 //
-//   - version: u8: 1; 2 with terms; 3, which is 2 for a decision that stays after a cleanup or a cancel of interrupts; 4 if
-//     it expects an approval; 5 with a call, an approval or a former interrupted run
-//   - from version 2: expires at varint; needs write flag
-//   - from version 4: stays flag
-//   - in version 5: expects an approval flag; the id of its call str; the newest approval names the interrupted run flag;
-//     the sid of that approval's run; the highest sid that has raised an interrupt with this id before
+//   - version: u8: 1; 2 with Terms; 3 with Stays, in the layout of 2; 4 with Terms.ExpectsApproval; 5 with Call, ApprovedBy,
+//     Pinned or FormerAsker
+//   - from version 2: Terms.ExpiresAt varint; Terms.NeedsWrite flag
+//   - from version 4: Stays flag
+//   - in version 5: Terms.ExpectsApproval flag; Call str; Pinned flag; ApprovedBy and FormerAsker, each a stream id (sid) of
+//     16 bytes
 //   - id: str
 //   - interrupted run: str; its sid, 16 bytes; offset of its RUN_FINISHED uvarint; position in its list uvarint
 //   - status: u8: 0 pending, 1 resolved, 2 cancelled
@@ -146,6 +147,7 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 // see [event.Review]. The version grows with all that could change the call: the end of a run, and each event that lists tool
 // calls, such as a MESSAGES_SNAPSHOT. open is the number of the thread's open runs.
 func (t *ThreadHead) Review(open int) event.Review {
+	// Next counts the runs that the thread has had, and CallLists the events that list tool calls.
 	ended := uint64(t.Next) - uint64(open)
 	return event.Review(ended + t.CallLists)
 }
@@ -161,7 +163,8 @@ func (k InterruptKey) bytes() []byte {
 	return append(append(append(make([]byte, 0, 33), keyInterrupt), k.Thread[:]...), k.ID[:]...)
 }
 
-// ProveInterrupts compares a thread's interrupts with the count and the sum in its head.
+// ProveInterrupts notices a lost interrupt: it compares the number of a thread's interrupts, and the XOR of their keys in all,
+// with the values in the thread's head.
 func ProveInterrupts(t *ThreadHead, all map[Fingerprint]*Interrupt) error {
 	var sum Fingerprint
 	for id := range all {
@@ -196,7 +199,7 @@ func scanInterrupts(txn *badger.Txn, prefix []byte, each func(InterruptKey, *Int
 	})
 }
 
-// InterruptsOf applies the overlay's changes of one thread's interrupts to all.
+// InterruptsOf changes all, which has one thread's interrupts: it applies the overlay, the changes that are not on disk yet.
 func (o *Overlay) InterruptsOf(thread Fingerprint, all map[Fingerprint]*Interrupt) {
 	for id, i := range o.Interrupts[thread] {
 		if i == nil {

@@ -21,12 +21,16 @@ import (
 //	fork           a plain stream that begins with the records of another log
 //	forgotten      of a deleted run: its tombstones are gone, too, so that its id can be used again
 //	ordinal        the position of a run in its thread
-//	pack           an object in the archive with many ended runs
+//	pack           an object in the archive with many ended runs. Its id is <term> <number> <cluster>: the Raft term of the
+//	               leader that wrote it, a number that this leader chose, and the id of its cluster
 //	label          a field of metadata by which lists can filter
 //	checkpoint     the stored state of a projection. <kind> names the projection, and <part> numbers the pieces of the state
+//	root thread    a thread whose newest run is no child, so no other run (a caller) has created it
+//	flush          one write of the changes in memory to Badger. Flushes are numbered, so that a missing one is noticed
 //	lineage        a hash of the stream ids of the earlier runs that a thread's checkpoint includes
 //
-// In KeyEnded, <part> is [EndedByEnd] or [EndedByTerm].
+// In KeyEnded, <part> is [EndedByEnd] for runs that follow the cluster's retention, or [EndedByTerm] for runs with their own.
+// In keySubscribed, <sid> is the id of the subscription.
 const (
 	keyMeta     = 'm' // m                      → meta: applied index, state hash, counts
 	KeyName     = 'n' // n <run id>             → stream id, tombstone flag
@@ -49,7 +53,7 @@ const (
 	KeyExpiring   = 'X' // X <sid>              → nothing: a plain stream that ends by itself
 
 	KeySubscription = 'S' // S <id>             → a subscription; S alone: the cluster's signing keys
-	keySubscribed   = 'Q' // Q <sid> <name>     → what a subscription has acknowledged of a stream; see also LateLinkKey
+	keySubscribed   = 'Q' // Q <sid> <name>     → what a subscription has acknowledged of the stream <name>; see also LateLinkKey
 	keyThreadHead   = 'T' // T <thread hash 16> → a thread's head; T <thread hash 16> <ordinal 8> → the stream id of its run, nothing when deleted
 	KeyActivity     = 'w' // w <~time 8> <thread hash 16> → thread id: threads by last activity
 	keyInterrupt    = 'i' // i <thread hash 16> <id hash 16> → an interrupt; nothing when forgotten
@@ -71,18 +75,18 @@ const (
 	KeyDoomedStream = 'Y' // Y <sid>            → its name: a deleted stream whose keys are still to be removed
 	KeyDoomedFolds  = 'Z' // Z <sid>             → thread hash: a deleted run that forks read; its thread's checkpoints must be removed
 	KeyForgotten    = 'D' // D <sid>              → nothing: a forgotten run whose deleted head is still to be removed
-	keyFlush        = 'J' // J <number 1>           → the number of a flush, of the latest 256
+	keyFlush        = 'J' // J <number 1>           → the full number of one of the last 256 flushes. The key has its lowest byte
 	KeyUnmerged     = 'g' // g <sid>              → nothing: an ended run whose segments are still to be merged
 	KeyEnded        = 'E' // E <part> <time 8> <sid> → run id: ended runs in the order in which retention looks at them; E alone: how far the index was built
 	KeyThreadID     = 'W' // W <thread id>        → nothing: a thread that does not have the id of a run; W alone: how far the index was built
-	KeyRootActivity = 'b' // b <~time 8> <thread hash 16> → thread id: threads whose newest run has no caller, by last activity
-	keyRootID       = 'q' // q <thread id>        → nothing: the same threads
-	keyRootMark     = 'M' // M                    → how far the index of these two kinds was built
+	KeyRootActivity = 'b' // b <~time 8> <thread hash 16> → thread id: root threads by last activity
+	keyRootID       = 'q' // q <thread id>        → nothing: root threads by id
+	keyRootMark     = 'M' // M                    → how far the index of root threads (b and q) was built
 	keyRunLabel     = 'x' // x <label hash 16> <sid> → nothing: a run with that label or agent; x alone: how far the index was built
 	keyThreadLabel  = 'y' // y <label hash 16> <thread hash 16> → thread id: a thread with that label
 	keyWaiting      = 'U' // U <time 8> <sid>     → nothing: an ended run that is in no pack; U alone: how far the index was built
 	keyCopies       = 'L' // L <time 8> <term 8> <number 8> <cluster> → nothing: a pack of whose runs this node can have copies
-	KeyFiller       = 'z' // z <n>                → zeros, soon removed; z alone: disk space must still be freed
+	KeyFiller       = 'z' // z <n>                → zeros that make Badger start new files, soon removed; z alone: disk space must still be freed
 )
 
 // replicated lists the prefixes that an export carries, in key order.

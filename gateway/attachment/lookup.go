@@ -124,7 +124,8 @@ func (s *search) inAllRuns(ctx context.Context) error {
 	return err
 }
 
-// inRun reads the events between two offsets until the search is over. It returns the first offset that it has not read.
+// inRun reads the events between two offsets until the search is over. It returns the first offset that it has not read, or 0
+// if the run is gone, because another run can get its id.
 func (s *search) inRun(ctx context.Context, id event.RunID, from, to event.Offset) (event.Offset, error) {
 	for from < to && !s.over() {
 		page, err := s.finder.runs.Records(ctx, id, from, int(min(to-from, pageRecords)), pageBytes)

@@ -69,7 +69,8 @@ func (api *API) retryRun(c *gin.Context) error {
 	if (note.Forced || note.From != "" || note.RetryKept) && errNotWriter != nil {
 		return errNotWriter
 	}
-	// MayPass lets a forced retry pass over later runs of the thread that have done nothing.
+	// MayPass lets a forced retry pass over later runs of the thread that have done nothing. The cluster's level, the version of
+	// the rules that all its nodes use, must allow that.
 	note.MayPass = note.Forced && api.State.Runs.Roster().Level >= event.LevelIdleRuns
 	cmd, keptFailures, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && errNotWriter != nil {
@@ -96,9 +97,11 @@ func (api *API) retryRun(c *gin.Context) error {
 // proposed, and keptFailures has that retry's kept failures. The notes can differ only if the retry existed already.
 func reportOfRetry(planned, stored event.RetryNote, keptFailures []string, isWriter bool) retryReport {
 	report := retryReport{PassedRunIDs: stored.Passed}
+	// keptFailures does not fit a stored retry that was planned in another way: under another rule for cancelled steps
+	// (ByCancel), with another retryKept, or from a named step.
 	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
 	switch {
-	// There is nothing to report, or keptFailures was computed for other rules or options than the existing retry has.
+	// There is nothing to report, or keptFailures does not describe the stored retry.
 	case len(keptFailures) == 0, hasOtherPlan:
 	// This caller may learn only the number of the steps.
 	case !isWriter:
@@ -159,10 +162,14 @@ func RetryKept(ctx context.Context, state *replica.State, planner RetryPlanner, 
 	return cmd, err
 }
 
-// retryWith builds the command for a retry with the options in note. It also returns the names of the kept failures.
+// retryWith builds the command for a retry with the options in note. It also returns the names of the kept failures, which the
+// plan calls Doubts.Failed.
 func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, keptFailures []string, err error) {
-	// The rules for which steps run again have changed between levels. ByCause and ByCancel record the rules that apply now, so
-	// that each host of the retry gets the same step records.
+	// Later levels have added rules for what a retry runs again. The note records which of them apply now, so that each host of
+	// the retry gets the same step records. The main ones are:
+	//
+	//   - ByCause: the step whose failure has made the agent throw always runs again;
+	//   - ByCancel: a step that was cancelled because another one failed runs again together with that one.
 	if note.ByCause, err = state.HasLevel(ctx, event.LevelEndings); err != nil {
 		return cmd, nil, err
 	}
@@ -197,7 +204,9 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 	if err == nil {
 		cmd.Started, err = startedWith(&cmd, plan.Input, metadata)
 	}
-	if err == nil && note.ByCause { // older clusters have no deferred children
+	// The retry needs its own copies of the deferred children: runs that start when their caller ends, for example to clean up.
+	// They exist from LevelEndings on, as ByCause does.
+	if err == nil && note.ByCause {
 		err = copyDeferred(ctx, planner, &cmd)
 	}
 	return cmd, plan.Doubts.Failed, err

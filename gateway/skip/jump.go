@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file moves the test clock. It first waits until all runs are idle, so that no step is surprised by the jump. After
-// the jump, it waits until the cluster and the hosts have reacted.
+// This file moves the test clock. A skip, which a test requests, first waits until all runs are idle, so that no step is
+// surprised. Then the time jumps, and the skip waits until the cluster and the hosts have reacted.
 //
 // Only a host knows whether its run executes a step or only waits. The node asks in rounds: when it begins a round, the long
 // poll of each host returns, and the host reports its waiting runs again. See host_reports.go.
@@ -40,11 +40,13 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 	if err := api.node.Skip(ctx, ms); err != nil {
 		return err
 	}
+	// The new round tells the hosts of the jump. Then wait until the cluster has handled all that became due.
 	api.rounds.begin()
 	if _, err := await(ctx, maxIdleWait, func() bool { return !api.currentActivity().due }); err != nil {
 		return err
 	}
-	// Wait until as many hosts as before have reported in the new round. A host whose last run has ended sends no report.
+	// Wait until as many hosts as before have reported in the new round, or no host has a run. A host whose last run has ended
+	// sends no report, so the wait is limited to longestRound.
 	_, err := await(ctx, longestRound, func() bool { return api.rounds.reportCount() >= hosts || len(api.currentActivity().held) == 0 })
 	return err
 }
@@ -71,6 +73,7 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 		if err != nil {
 			return nil, err
 		}
+		// A host that has runs takes part in the rounds, so allow it more time.
 		if api.rounds.reportCount() > 0 && len(now.held) > 0 {
 			maxWait = maxWaitWithHost
 		}
@@ -113,7 +116,7 @@ func (api *API) working(s activity) (runs []event.RunID) {
 // activity is a snapshot of the runs that have a host, or that claims can get.
 type activity struct {
 	progress []runProgress
-	held     []lease // the runs that a host has
+	held     []lease // the runs that a host has, each with the epoch of its lease
 	moving   bool    // a run is about to change: it is ready for a host, or its cancel is requested
 	due      bool    // the time of a wait, a timeout or a schedule has come
 }
@@ -130,9 +133,10 @@ func (s activity) equal(other activity) bool { return slices.Equal(s.progress, o
 
 func (api *API) currentActivity() (s activity) {
 	now := api.node.Clock().Now
-	schedules, _ := api.node.DueSchedules(1) // before the runs, so that a run that has just been created is among those
+	// Read the schedules before the runs. If a schedule creates its run in between, one of the two reads still shows that.
+	schedules, _ := api.node.DueSchedules(1)
 	s.due = len(schedules) > 0 || api.node.HasOverdueTimeout()
-	views, _ := api.node.Leases() // the lessor reports runs that cannot be read
+	views, _ := api.node.Leases() // runs that cannot be read are left out; the leader's loop for leases reports them
 	for _, v := range views {
 		d, l := v.Offer.Dispatch.OrZero(), lease{v.Run, v.Epoch}
 		// Ignore locks, and runs that have no host and that no claim can get (their Order is 0).

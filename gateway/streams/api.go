@@ -28,7 +28,7 @@ type API struct {
 	reads   *reads
 	control request.Handler // serves the paths below __ds, which are for subscriptions and name no stream
 
-	knowsEra atomic.Bool // this node has caught up once, so it knows the time of the last restore, which ETags contain
+	knowsEra atomic.Bool // setCondition has let this node catch up, so it knows the last restore's time, which ETags contain
 }
 
 // Routes registers the handlers of this package. Every stream has two paths: the path of the protocol's own

@@ -36,15 +36,16 @@ const maxPageChanges = 1000
 
 // changeFeed streams changes to one reader.
 type changeFeed struct {
+	// The response to the reader. Its field Finite says that it ends at the tail, instead of waiting for new changes.
 	*flow.Feed
 	changes replica.Changes
 	replica *replica.State
-	from    *event.Offset // nil: begin at the oldest change that is kept, or at the tail
-	tail    bool          // begin at the tail
-	limit   int           // 0: no limit
-	fresh   replica.Freshness
-	next    event.Offset // where the next read begins
-	sent    int          // the number of changes that the reader has got
+	from    *event.Offset     // nil: begin at the oldest change that is kept, or at the tail
+	tail    bool              // begin at the tail
+	limit   int               // 0: no limit
+	fresh   replica.Freshness // which writes the reader must see
+	next    event.Offset      // where the next read begins
+	sent    int               // the number of changes that the reader has got
 }
 
 // getChanges is GET /v1/changes. It serves the changes of all runs. The stream with the name _runs has the same changes.
@@ -61,6 +62,7 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 		from := cursorOf(q)
 		f.from = &from
 	}
+	// ?minOffset is an offset in one run, so it has no meaning here.
 	if f.fresh.Offset != nil {
 		q.Fail("minOffset", "needs a run")
 	}
@@ -98,6 +100,7 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 // locate sets f.next to the position at which the reader begins, and returns the first page. If this node lacks that position,
 // Prove first lets it catch up with the leader, so the error "out of range" is certain.
 func (f *changeFeed) locate(ctx context.Context) (page replica.VisibleChanges, err error) {
+	// Wait until this node has the writes that the reader must see. "" stands for all runs.
 	if err := f.replica.Settle(ctx, "", f.fresh); err != nil {
 		return page, err
 	}
@@ -129,6 +132,8 @@ func (f *changeFeed) readLimit() int {
 
 // run serves the changes as lines or as server-sent events.
 func (f *changeFeed) run(ctx context.Context) error {
+	// Begin checks the reader's position with locate, and may wait for a leader to do so. The first page is dropped: send reads it
+	// again.
 	shouldServe, err := f.Begin(ctx, func() error { _, err := f.locate(ctx); return err })
 	if !shouldServe || err != nil {
 		return err
@@ -136,6 +141,7 @@ func (f *changeFeed) run(ctx context.Context) error {
 	if err := f.Open(); err != nil {
 		return err
 	}
+	// Pump calls send until the feed ends. Each result tells it to read again at once, to wait for a change, or to end.
 	err = f.Pump(ctx, !f.Finite, func() (flow.Next, error) { return f.send(ctx) })
 	// The node ends a live stream that began with from=tail and has sent no change. The browser will reconnect with the same
 	// URL, perhaps to another node. It would begin at the tail of that node, and miss the changes in between. So it gets an

@@ -73,7 +73,7 @@ func (m *message) set(name string, v []byte) {
 func (m *message) interrupted() bool { return string(field(m.metadata, "interrupted")) == "true" }
 
 // UnansweredSuffix follows the call's id in the id of a placeholder, which an envelope or a prompt adds for a call without a
-// result.
+// result. An envelope is the shortened transcript of a thread that a new run gets.
 const UnansweredSuffix = "-unanswered"
 
 // unfinished reports whether a result does not come from the tool: the call was interrupted, has no result, or was denied.

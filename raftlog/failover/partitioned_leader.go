@@ -142,7 +142,8 @@ func (s *Succession) transferToCandidate(ctx context.Context, self Leader) {
 }
 
 // checkCandidacy finds out whether this node is a candidate, and whether it is the first: the one with the longest log, and of
-// those the one with the lowest id. The others would not elect a shorter log.
+// those the one with the lowest id. The others would not elect a shorter log. It stores the candidacy in s.replaces, so that
+// [Succession.Reach] reports it.
 func (s *Succession) checkCandidacy(ctx context.Context, leader Leader) (candidate, first bool) {
 	self, voters := s.Contact.Self, votersOf(s.Contact.Raft)
 	if local := s.Reach(leader); local.CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {

@@ -24,7 +24,7 @@ import (
 
 // State is the part of a node's own state from which runs are exported. fsm.Machine implements it.
 type State interface {
-	heads
+	heads // reads runs without their events
 	Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error)
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
@@ -64,7 +64,7 @@ type exporter struct {
 
 	exported prometheus.Counter
 	dropped  *prometheus.CounterVec
-	behind   prometheus.Gauge
+	behind   prometheus.Gauge // the age of the change at which the export is, in seconds; 0 after a round without an error
 }
 
 // The reasons for which a run is dropped.
@@ -107,7 +107,7 @@ func (e *exporter) run(ctx context.Context) {
 		// A read of no changes returns only the tail of the stream.
 		page, err := e.State.Changes(ctx, 0, 0)
 		if err == nil {
-			// Without a usable checkpoint, the export begins at the tail.
+			// Each node that lacks a usable checkpoint sets it to the tail. Only the leader then exports.
 			if e.checkpoint.initialize(page.Tail, leads); leads {
 				err = e.exportUntil(ctx, min(tail, page.Tail))
 			}
@@ -167,11 +167,12 @@ func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []
 			e.dropped.WithLabelValues(droppedLate).Inc()
 			e.checkpoint.set(from + 1)
 		default:
-			some, err := e.reader.spans(ctx, c.RunID)
+			// Without an error, spans is nil if the run's trace is not sampled.
+			spans, err := e.reader.spans(ctx, c.RunID)
 			if err != nil {
 				unreadable++
-			} else if some != nil {
-				runs, size = append(runs, some), size+proto.Size(&otlp.ScopeSpans{Spans: some})
+			} else if spans != nil {
+				runs, size = append(runs, spans), size+proto.Size(&otlp.ScopeSpans{Spans: spans})
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 //
 // A run with the status waiting has ended with an interrupt. In a stored interrupt, Asked and AskedBy are the id and the internal
 // id (SID) of that run. Answerer and Answered are the same for the run that resumes it. Internal ids sort in order of creation.
-// A child is a run that another run, its caller, has created. First is the run with which a chain of retries began.
+// A child is a run that another run, its caller, has created.
 //
 // If the run that resumes an interrupt does not succeed, the interrupt usually opens again: that run has "reopened" it. The run
 // may have begun the approved tool, so it is kept as "evidence". Without it, the next decision could execute the tool twice.
@@ -83,7 +83,7 @@ func (l *threadLookup) hasPendingInterrupt(r *stored.Run, interrupts interruptRe
 // state's lock.
 type retentionCheck struct {
 	state      *State
-	interrupts interruptReader // of [ThreadsOf] the run
+	interrupts interruptReader // must be able to read the threads that [ThreadsOf] returns for the run
 	timeOfDay  event.Time
 }
 
@@ -104,7 +104,7 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 	if needed, err := n.neededByWork(r); needed || err != nil {
 		return true, err
 	}
-	// An approval of one of r's interrupts can still wait in the thread's queue.
+	// A queued run can bring an approval of one of r's interrupts, which it has not used yet: see [WaitingApproval].
 	if needed, err := ProtectsApproval(n.state, r, n.interrupts); needed || err != nil {
 		return true, err
 	}
@@ -115,7 +115,8 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 // that resume or retry it. Only its first run has the original input, so r must stay while a later run of the work is open
 // or waits for a decision.
 func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
-	// Only a run that has ended with an interrupt or has failed can be continued.
+	// Only a run that has ended with an interrupt or has failed can be continued. Work returns the id of a work's first run. A
+	// cluster below LevelChanges does not have this rule.
 	if n.state.Roster.Load().Level < event.LevelChanges || r.Work() != r.ID || r.Status != event.StatusWaiting && !r.Failed() {
 		return false, nil
 	}
@@ -157,6 +158,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	// failed too, the child stays until the thread has moved on, which means that another turn has begun in it.
 	for err == nil && caller != nil && caller.Failed() {
 		var after AfterFailure
+		// nil: each later run of the thread counts, also one that has done nothing.
 		if after, err = FindAfterFailure(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
 			return !after.MovedOn, err
 		}
@@ -214,6 +216,7 @@ func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, e
 // InterruptsThatNeed returns the interrupts on which a decision could repeat an effect if the run were deleted. resuming is an
 // open run that has resumed one of them, or empty. Only the FSM goroutine can call it.
 func InterruptsThatNeed(s *State, r *stored.Run) (interrupts []*stored.Interrupt, resuming event.RunID, err error) {
+	// timeOfDay stays 0: only isOpen reads it, so an interrupt counts here even if it has expired.
 	n := retentionCheck{state: s, interrupts: s.InterruptsOf}
 	all, err := n.interruptsConcerning(r)
 	for _, i := range all {
@@ -236,7 +239,7 @@ func (n retentionCheck) isBeingResumed(i *stored.Interrupt) bool {
 	return n.state.OpenRuns.BySID[i.Answered] != nil
 }
 
-// isOpen reports whether retention keeps runs for an interrupt.
+// isOpen reports whether an interrupt is being resumed, or is pending and has not expired. Retention keeps runs only for these.
 func (n retentionCheck) isOpen(i *stored.Interrupt) bool {
 	return n.isBeingResumed(i) || StatusAt(i, n.timeOfDay) == event.InterruptPending
 }
@@ -264,6 +267,7 @@ func (n retentionCheck) undecided(thread event.ThreadID) (interrupts []*stored.I
 	}
 	all, err := n.interrupts(&t, thread)
 	for _, i := range all {
+		// Here, open means undecided. That is more than isOpen allows: an expired interrupt counts, too.
 		open := i.Status == event.InterruptPending || n.isBeingResumed(i)
 		// An Answerer without a stream id means that the cluster has cancelled the interrupt for that queued run.
 		if !open && i.Answerer != "" && i.Answered == (stored.StreamID{}) {
@@ -314,7 +318,8 @@ func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, er
 	// The leader's search reads the interrupts before it takes the lock, so the interrupted run can be deleted by now.
 	case interrupted == nil:
 		return false, err
-	// r is older than the interrupt, and the interrupted run is a retry in the same chain of retries.
+	// r is older than the interrupt, and the interrupted run is a retry in the same chain of retries. First is the run with which
+	// such a chain began, and is empty in a run that is no retry.
 	case r.Failed() && interrupted.First() == cmp.Or(r.First(), r.ID):
 		return true, nil
 	}

@@ -24,13 +24,13 @@ import (
 // streamList sorts the plain streams that concern a job by what happens to them.
 type streamList struct {
 	selected []event.StreamName             // to delete
-	owners   []string                       // for each of them, the stream name or thread id that matched the prefix
+	owners   []string                       // for each of them, the stream name or thread id that matched the prefix, for checkPrefix
 	pointers map[storeName]event.StreamName // small streams that name the thread of an interrupt or a run; see [Job.deletePointers]
 
 	// The following stay.
 	forked    []event.StreamName            // they are deleted, but their forks (streams that share their beginning) read them
 	plain     []event.StreamName            // only their names match the prefix, and --streams was not given
-	namesakes map[string][]event.StreamName // by tenant: chats that match only without it. See [Job.reportNamesakes]
+	namesakes map[string][]event.StreamName // by their store's tenant: chats whose id alone has the prefix. See [Job.reportNamesakes]
 	metadata  uint64                        // the number of TanStack's values that can be about the selected threads
 
 	unknown bool // no node can list streams
@@ -69,7 +69,8 @@ func (l *streamList) add(s client.ListedStream, prefix string, deletePlain bool)
 	// n is the zero value for a stream that TanStack AI has not written.
 	n, owner := parseStoreName(s.Name), ""
 	switch tenant := event.Tenant(n.store); {
-	// The whole store has the prefix. Or the stream's name has it, and the user has given --streams, or the stream is deleted.
+	// The stream is selected by its name: its whole store has the prefix, or the name itself has. The name alone is enough only
+	// with --streams, or for a deleted stream, which is only reported.
 	case has(n.store), has(string(s.Name)) && (deletePlain || s.Gone):
 		owner = string(s.Name)
 	// The stream has the messages or the interrupts of a thread with the prefix.
@@ -82,8 +83,10 @@ func (l *streamList) add(s client.ListedStream, prefix string, deletePlain bool)
 	// The chat's id has the prefix only without the tenant of its store. So it can be another user's.
 	case n.thread() != "" && has(n.id):
 		l.namesakes[tenant] = append(l.namesakes[tenant], s.Name)
-	// The store is that of another tenant. The remaining cases are for the tenant of the prefix, and for stores without a tenant.
+	// The store belongs to another tenant, so its stream is ignored.
 	case !strings.HasPrefix(prefix, tenant):
+	// From here on, the store has the tenant of the prefix, or none. These streams do not name their thread, but can belong to a
+	// selected one.
 	case n.kind == kindMetadata:
 		l.metadata++
 	case n.kind == kindInterrupt, n.kind == kindInterruptsOfRun:
@@ -96,7 +99,8 @@ func (l *streamList) add(s client.ListedStream, prefix string, deletePlain bool)
 	}
 }
 
-// deleteStreams comes after the threads, because a host saves its chat until its run has ended. It returns why streams stay.
+// deleteStreams deletes the selected streams, and counts them in report. It comes after the threads, because a host saves its
+// chat until its run has ended. reasons has the error for each of these streams, or nil if it was deleted.
 func (j *Job) deleteStreams(ctx context.Context, report *Report) (reasons map[event.StreamName]error, err error) {
 	l, err := j.listStreams(ctx)
 	if err != nil {
@@ -140,6 +144,7 @@ func (j *Job) reportStreams(ctx context.Context, reasons map[event.StreamName]er
 	case err != nil:
 		report.addNotReached("the cluster did not say which streams are left: %v", err)
 		return
+	// With --wait or --streams, unchecked streams make the erasure incomplete. Otherwise they only cause a warning.
 	case l.unknown && (j.Wait || j.Streams):
 		report.addNotReached("the nodes at --server have a version that cannot list streams: upgrade them")
 	case l.unknown:
