@@ -77,7 +77,7 @@ func (s *SharedRows) Shared() (rows [][]string) {
 	return rows
 }
 
-// repeated returns the rows of more than one section, by their names.
+// repeated returns the rows of more than one section, sorted by name. Of rows with one name, the most frequent is first.
 func (s *SharedRows) repeated() []*sharedRow {
 	rows := slices.SortedFunc(maps.Values(s.rows), func(a, b *sharedRow) int {
 		return cmp.Or(

@@ -14,6 +14,7 @@ import (
 //
 // A request for a retry can have two options. With "force", the retry is created in spite of some obstacles. With "from", it goes
 // back to the step with that name, so that this step and the later ones run again even if they have finished.
+// A forced retry can also "pass" later runs of the thread that have done nothing: it goes on as if they were not there.
 //
 // A deferred child is a run that starts only after its caller has ended, for example to clean up. A level is a version of the
 // rules that all nodes use.
@@ -78,7 +79,7 @@ type NotRetryable struct {
 	ChildRunID RunID `json:"childRunId,omitempty"`
 	// Again is set if force would allow a retry from a step. It has the steps that may then run again, finished or not.
 	Again *StepNames `json:"again,omitempty"`
-	// Limit is set if the thread has more runs after the failed one than force can skip. It is that number, [MaxPassedRuns].
+	// Limit is set if the thread has more runs after the failed one than force can pass. It is that number, [MaxPassedRuns].
 	Limit int `json:"limit,omitempty"`
 }
 
@@ -140,6 +141,7 @@ func (e *NotRetryable) explanation() string {
 		if e.Limit > 0 {
 			return "the thread has gone on after this run; force passes at most " + strconv.Itoa(e.Limit) + " later runs, and more have followed"
 		}
+		// The later runs could be passed. But retention keeps the children of a failed run only until its thread goes on.
 		if e.Step != "" {
 			return "the thread has gone on after this run, and a child of the step " + e.Step + " is deleted or may be forgotten"
 		}
@@ -149,6 +151,7 @@ func (e *NotRetryable) explanation() string {
 	case RetryOlderHost:
 		return "the run continues a failed one, and this host does not know retries; update its package"
 	}
+	// This is the text for RetryIncomplete.
 	return "a failed run that this one continues was deleted, so its finished steps are not known"
 }
 
@@ -171,16 +174,18 @@ type RetryNote struct {
 	// together with A. And a step keeps its failure or its cancel if the program has stored that it lost a race. Retries from
 	// before [LevelCancelCauses] lack it.
 	ByCancel bool `json:"byCancel,omitempty"`
-	// RetryKept also runs the steps again whose outcome a retry would keep only by a guess ([RetryDoubts]). This includes those
-	// in the children that the retry continues. It needs ByCancel.
+	// RetryKept means "also retry what would be kept". A normal retry keeps the outcome of each ambiguous step ([RetryDoubts]).
+	// With this option, these steps run again, also in the children that the retry continues. It needs ByCancel.
 	RetryKept bool `json:"retryKept,omitempty"`
 	// Forced is [Run.Forced]: the retry ignores each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
+	// It is stored with the run, not in the note's JSON.
 	Forced bool `json:"-"`
 	// From names the top-level step to which the retry goes back. The host gets the records that it would have got if it had
 	// taken over when that step first began. If several of the calls that are left out have the same id, Leftover.Calls has that
 	// id once for each. From needs [LevelLifetimes].
 	From string `json:"from,omitempty"`
 	// MayPass allows a forced retry although the thread has later runs, if these have done nothing. It needs [LevelIdleRuns].
+	// It is only an input for planning the retry, so it is not stored. Passed has the result.
 	MayPass bool `json:"-"`
 	// Passed has these later runs, the oldest first. Each has ended without a step, a child, a tool call or a reply.
 	Passed []RunID `json:"passed,omitempty"`
@@ -204,7 +209,8 @@ func PassedBy(started []byte) (runs []RunID) {
 	return runs
 }
 
-// DeferredCopy returns the id of a call. A retry makes a copy of a deferred child of the failed run, and calls it with this id.
+// DeferredCopy returns the id of the call by which a retry gets its own copy of child, a deferred child of the failed run.
+// The thread of the copy follows from that id: see [CallID.Thread].
 func DeferredCopy(retry, child RunID) CallID { return CallOf(string(retry) + "\x00" + string(child)) }
 
 // Leftover has the ids of the messages and calls that a failed run has left unfinished, or has made after [RetryNote.From]. Its JSON is stored.

@@ -66,7 +66,8 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 		t.raiseInterrupt()
 		t.mu.Unlock()
 	}
-	// If no turn is running, the recorder task begins a background turn for the request.
+	// If no turn is running, no run could end with the interrupt. The session's recorder, the task that stores what the agent
+	// does between prompts, then begins a turn without a prompt (a "background turn") for the request.
 	h.wakeRecorder(s)
 	return func(ctx context.Context) json.RawMessage {
 		select {
@@ -111,7 +112,9 @@ func (s *session) nextPermissionRequest() (request *permissionRequest, run *held
 	return request, run, slices.Clone(s.permissionRequests)
 }
 
-// raiseInterrupt ends the open run with an interrupt for the first queued request, if it can. The caller holds t.mu.
+// raiseInterrupt ends the open run with an interrupt for the first queued request. If the agent was asked to end the turn
+// (stopped), it cancels the queued requests instead. It raises nothing if the agent has finished, if the turn takes no more
+// runs (closed), or if an interrupt is open already. The caller holds t.mu.
 func (t *turn) raiseInterrupt() {
 	if t.stopped {
 		t.cancelQueuedRequests()
@@ -183,6 +186,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	}
 	// The new run continues the tool calls of the interrupted one. markHanded stores in the run that the agent is about to get
 	// the decision, so that the next host knows it if this one dies. If that write fails, the agent gets nothing.
+	// nativeID is the agent's own id for the session.
 	run.scribe = t.run.scribe.Continue(run.id(), run.handle.Epoch())
 	if run.markHanded(t.nativeID) != nil {
 		run.endAfterStop()
@@ -193,6 +197,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	if err != nil && !t.stopped {
 		t.invalidDecision = err
 	}
+	// run.ctx has ended if the new run was stopped meanwhile, or if this host has lost its lease.
 	if err != nil || run.ctx.Err() != nil {
 		t.stopLocked()
 	}
@@ -201,6 +206,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	}
 	t.openRequest = nil
 	t.attachRun(run)
+	// This writes no event. The scribe only notes whether the user has allowed or rejected the tool call.
 	run.write(func(scribe *translation.Scribe) []event.Event {
 		scribe.Answered(response)
 		return nil

@@ -85,6 +85,7 @@ func (r *records) withUnorderedSettings(ctx context.Context, thread event.Thread
 
 // reportedMode returns the last mode that the agent has reported in a thread, or "".
 func (r *records) reportedMode(ctx context.Context, thread event.ThreadID) (mode string, err error) {
+	// The function never stops the search, so these are all runs of the thread, the oldest first.
 	runs, err := runsBack(ctx, r.client, thread, func(event.Run) bool { return false })
 	for _, run := range runs {
 		err = cmp.Or(err, eachEvent(ctx, r.client, run, func(raw json.RawMessage) {

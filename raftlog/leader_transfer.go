@@ -104,7 +104,7 @@ func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) e
 			t.nominate(electing, next)
 		}
 		poll(electing, func() bool { return !t.leads() })
-		// This is also the path of success: failed returns nil if this node leads no longer.
+		// This is also the path of success: errIfStillLeader returns nil if this node leads no longer.
 		return t.errIfStillLeader(fmt.Sprintf("node %s was not elected in time", next.ID))
 	case <-preparing.Done():
 		return t.errIfStillLeader("no other voter has caught up in time")

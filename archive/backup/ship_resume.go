@@ -16,8 +16,8 @@ import (
 // started from old copies of its disks, or this node is no longer the leader.
 var ErrOtherHistory = errors.New("the backup in the bucket has entries that this cluster does not have")
 
-// Resume finds the end of the backup, where [Shipper.Run] continues. It only reads. It fails with [ErrOtherHistory] if
-// the backup does not fit this node's log.
+// Resume finds the end of the backup, and sets it as the point where [Shipper.Run] continues. It writes nothing to the bucket.
+// It fails with [ErrOtherHistory] if the backup does not fit this node's log.
 func (s *Shipper) Resume(ctx context.Context) error {
 	appliedIndex, _ := s.cfg.State.StateHash()
 	bases, err := listBases(ctx, s.cfg.Store)

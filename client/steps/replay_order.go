@@ -61,7 +61,7 @@ type expectedCall struct {
 // stored results, because nothing tells when a goroutine has acted on one.
 type replayOrder struct {
 	mu       sync.Mutex
-	expected []expectedCall           // in the order of their records. The first ones may have been made
+	expected []expectedCall           // in the order of their records. It can still list calls that this host has made
 	missing  map[string]chan struct{} // by name. The call closes the channel
 
 	caughtUp func() // if it is set, the last missing call runs it

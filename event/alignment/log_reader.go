@@ -13,6 +13,8 @@ import (
 // It keeps three classes of events apart. "Strict" events, such as START and END, must come in the same order on both
 // sides. Deltas are buffered as the "text" of their message or tool call, which a key names. "Live" events are CUSTOM and
 // RAW, which either side may lack. A "barrier" is a strict event that no delta can pass, such as RUN_FINISHED.
+//
+// An [item] is an event that is parsed for the comparison. A stored item is from the log, a replayed one from the replay.
 
 // Stored is a run's log as an alignment reads it: each record once, from the first one.
 type Stored interface {
@@ -115,14 +117,14 @@ func (a *Aligner) buffer(it *item) {
 		// The event is a delta. It can also have ended a chunk stream, which is a text that was sent as *_CHUNK events. Then
 		// that text gets a bound, too.
 		for _, key := range it.closes {
-			// But not if the replay has already passed that stream: it would never reach the bound. a.chunks has the streams that
-			// are open in the replay.
+			// But not if the stream has ended in the replay, too, and all of its text is matched: nothing would remove the
+			// bound. a.chunks has the streams that are still open in the replay.
 			if a.chunks.has(key) || len(s.texts[key]) > 0 {
 				s.texts[key] = append(s.texts[key], segment{it: it})
 			}
 		}
 		if len(it.text) == 0 {
-			a.matched++ // it has no content
+			a.matched++ // an empty delta leaves nothing to reproduce, so it counts as matched at once
 		}
 	}
 	if len(it.text) > 0 {

@@ -37,7 +37,7 @@ var lineFields = []string{"id", "runId", "events", "runEpoch", "expectedOffset",
 const maxNameBytes = 256
 
 // parse reads a line. number is its position in the body. The fields of a line have the job of the headers of a single append. If
-// there is an error, the line has at least its name.
+// there is an error, the line has at least its idField.
 func (api *API) parse(raw rawLine, number int) (*line, error) {
 	// The fast path for a long line: its events and its other fields are parsed separately.
 	if rest, events := cutEvents(raw.bytes); events != nil {

@@ -22,7 +22,7 @@ type timeline struct {
 	records  []*retryRecord        // also those that a retry has undone
 	messages map[string]int        // the position of each message's last event
 	calls    map[string][]*callUse // by id, the oldest first. Models use ids again
-	takenAt  int                   // when the run's inbox last took a message. No cut can lie before that
+	takenAt  int                   // when a run last took a message from its inbox (failed_run_events.go). No cut can precede it
 }
 
 // callUse is a tool call that is in the conversation.
@@ -66,7 +66,9 @@ func (l *timeline) addResult(call string) {
 	last.hasResult, last.resultAt = true, l.now()
 }
 
-// addRetry records what a retry without a cut has done to the records, and to the calls that were open.
+// addRetry records that a retry without a cut begins now. The caller has already marked the records that this retry undoes or
+// makes optional. addRetry adds the position to these marks, so that rewind can remove them. It also withdraws the calls that
+// the failed run has left open.
 func (l *timeline) addRetry(records []*retryRecord, openCalls map[string]bool) {
 	for _, rec := range records {
 		if rec.undone {
@@ -96,8 +98,9 @@ func (l *timeline) withdraw(call string) {
 
 // rewind restores the records as they were at the position of a cut, and returns the records that the retry's host gets.
 //
-// The records after the cut are dropped, except the "begin records", which say that a step has started. These stay as optional
-// ones, unless their step is a wait. So they count as attempts, and a step that must not run again ends as interrupted.
+// The records after the cut are dropped, except the "begin records", which say that a step has started. The host needs these to
+// count the step's earlier attempts, and to end a step that must not run again as interrupted. They become optional, because
+// the agent may now take another path. The begin records of waits are dropped, too.
 func (l *timeline) rewind(at int) []*retryRecord {
 	for _, rec := range l.records[:at] {
 		if rec.undoneAt > at {
@@ -108,6 +111,7 @@ func (l *timeline) rewind(at int) []*retryRecord {
 			rec.optional, rec.optionalAt = false, 0
 		}
 	}
+	// DeleteFunc works in place, so it moves the remaining begin records to directly after the cut.
 	begins := slices.DeleteFunc(l.records[at:], func(rec *retryRecord) bool { return !rec.begins() || rec.isWait })
 	for _, rec := range begins {
 		rec.optional, rec.behindCut = true, true

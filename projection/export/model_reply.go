@@ -20,7 +20,7 @@ import (
 // model understands: signatures, reasoning, phases, compaction and unusual ids. A later prompt for the same model gets it
 // instead of the transcript's messages. This is called restoring the reply.
 type Answer struct {
-	// MessageID is the beginning of the ids of its messages.
+	// MessageID identifies the reply. The ids of its messages in the transcript begin with it: see [AnswerIDsOf].
 	MessageID string
 	// Emitted is the number of events directly before the record that have texts of the reply. See [Answer.WithTexts].
 	Emitted int
@@ -50,7 +50,8 @@ func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
 	}
 	a.MessageID = text(a.value, "messageId")
 	storedModel := text(a.value, "model")
-	// The record must have this format and this model. With some APIs, only the URL of the request names the model.
+	// The record must have this format (spec.stored is its name in records) and this model. With some APIs (modelInPath), only
+	// the URL of the request names the model, and the record then has a shortened name.
 	ok = a.MessageID != "" && text(a.value, "format") == spec.stored && (storedModel == model || spec.modelInPath && storedModel == nameInPath(model))
 	if ok && a.Emitted == 0 {
 		a = a.withPieces(a.value)
@@ -67,7 +68,8 @@ func (a Answer) withPieces(value []byte) Answer {
 	return Answer{MessageID: a.MessageID, format: a.format, pieces: pieces}
 }
 
-// nameInPath returns the name that a step stores for a model that is named only in the URL of the request.
+// nameInPath returns the name that a step stores for a model that is named only in the URL of the request. It is the part
+// after the last slash, up to a colon: "models/gemini-pro:x" gives "gemini-pro".
 func nameInPath(model string) string {
 	name, _, _ := strings.Cut(model[strings.LastIndex(model, "/")+1:], ":")
 	return name
@@ -142,7 +144,8 @@ func element(list []byte, index int) []byte {
 	return nil
 }
 
-// AnswerIDs returns for each message the values of [Answer.MessageID] that its reply can have.
+// AnswerIDs returns one list for each message: the candidates for the [Answer.MessageID] of the reply that it is a part of.
+// The list is nil for a message that cannot be from a model, such as a user's.
 func AnswerIDs(messages []json.RawMessage) (ids [][]string) {
 	for _, m := range decode(messages) {
 		ids = append(ids, m.replyIDs())

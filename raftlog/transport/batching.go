@@ -27,7 +27,7 @@ type Filling struct {
 		GetLog(index uint64, l *raft.Log) error
 	}
 
-	limits sync.Map // the bytes for each follower, by its id
+	limits sync.Map // by a follower's id: the bytes up to which its messages are filled. See adapt
 }
 
 func (f *Filling) limit(id raft.ServerID) int {

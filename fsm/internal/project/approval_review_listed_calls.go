@@ -18,7 +18,8 @@ import (
 // nobody has seen. So a node checks ("reviews") each event that lists tool calls before it proposes the event.
 // approval_review.go has the review of the approval itself.
 
-// PrecedesApproval reports whether the approval of a call waits behind an open run. It reads no event.
+// PrecedesApproval reports whether run is open, and a newer open run of its thread has approved a tool call. The events of run
+// then need a review. It reads no event.
 func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error) {
 	_, approved, err := approvalsBehind(rd.state, thread, run)
 	return len(approved) > 0, rd.state.StopIfDamaged(err)
@@ -26,7 +27,7 @@ func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.Ru
 
 // ReviewCallLists checks the next events of a run. The error is an [*event.InvalidEvent] if one of them lists tool calls
 // (see [event.ListsCalls]), and changes a call whose approval waits behind that run. Apply cannot tell such an event from
-// one that only repeats the call.
+// one that only repeats the call. The result is the version of the thread that was checked: see [approvalsBehind].
 func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error) {
 	for tries := 0; ; tries++ {
 		review, approved, err := approvalsBehind(rd.state, thread, run)
@@ -49,7 +50,8 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 		return err
 	}
 	defer closeAll(all)
-	// Keep the history up to and including the run. If the run is not there, IndexFunc returns -1, and nothing is kept.
+	// The history leaves out the runs that are queued or were skipped, but always keeps the run under review. Cut it off after
+	// that run. If the thread does not have the run, IndexFunc returns -1, and nothing is kept.
 	runs := runsInHistory(all, run)
 	runs = runs[:1+slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })]
 	if len(runs) == 0 {
@@ -57,8 +59,8 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 	}
 	for interrupted, interrupts := range approved { // in any order
 		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == interrupted })
-		// The interrupted run is not in this history if a later run has raised an interrupt with the same id. Then the call
-		// is watched from the end of the history.
+		// The interrupted run is not in this history if a later run has raised an interrupt with the same id. Then take the
+		// call as it is at the end of the history, and compare the new events with that.
 		if at < 0 {
 			at = len(runs) - 1
 		}
@@ -69,8 +71,9 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 	return nil
 }
 
-// approvalsBehind returns the calls that the open runs after an open run have approved. It also returns the thread's current
-// version, by which Apply checks that the review is not outdated.
+// approvalsBehind returns the calls that the open runs after run have approved. It also returns the thread's current version,
+// by which Apply checks that the review is not outdated. If run is not open, or no open run follows it, there is nothing to
+// review, and the version is 0.
 func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (event.Review, approvedCalls, error) {
 	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {

@@ -10,9 +10,10 @@ import (
 
 // The rules for retries. A retry is a new run that continues a failed run in the same thread.
 //
-// The retry takes the failed run's position in the thread's queue. For example, run A fails while message B is queued behind
-// it, and no host has seen B. The retry of A is then newer than B, but runs first: see [event.Await.Retry] and inTurnOrder in
-// package project.
+// The open runs of a thread go to hosts one after the other: each waits in the thread's queue for its "turn". A retry takes the
+// failed run's position in that queue. For example, run A fails while the run B of a user's message is queued behind it, and
+// no host has got B. The retry of A is then newer than B, but runs first: see [event.Await.Retry] and inTurnOrder in package
+// project.
 //
 // A forced retry can also "pass" later runs that were idle, which means that they have no step, no tool call and no reply.
 // These runs are ignored from then on.
@@ -55,6 +56,7 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	if after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
 		r := writableRun(tx, after.Waiting)
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
+		// false: this does not renew a lease.
 		leaseChanged(tx, r, false)
 	}
 	return result, markPassed(tx, after.Passed)
@@ -99,32 +101,37 @@ func markPassed(tx *transaction, runs []event.RunID) error {
 	return nil
 }
 
-// waitsForLaterRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it. That run is
-// only delayed, unlike the runs of markPassed.
+// waitsForLaterRetry reports whether open[0], the oldest open run of a thread, must wait for a retry that was created after it.
+// That is so if one of the newer runs is a retry that is not queued itself. open[0] is then only delayed, unlike the runs of
+// markPassed. Below [event.LevelEndings], the result is always false.
 func waitsForLaterRetry(tx *transaction, open []*stored.OpenRun) bool {
 	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }
 
-// overridesDismissal is for this case: a run has resumed the interrupt i with a decision, and has failed, so i has opened
-// again. Then a queued message has got its turn and cancelled i: see [dismissInterrupts]. Now the retry r repeats the decision.
+// overridesDismissal reports whether the retry r may repeat a decision on the interrupt i, which the cluster has cancelled
+// ("dismissed"). started is the retry's first event. The scenario:
 //
-// It reports whether that is allowed: if no host has seen the message, or if the retry passes the message's run. started is the
-// retry's first event.
+//  1. Run A resumes i with a decision, and fails. So i opens again.
+//  2. The queued run B of a user's message gets its turn, which cancels i: see [dismissInterrupts].
+//  3. r retries A, and repeats A's decision.
+//
+// That is allowed if no host has got B, or if r passes B.
 func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
-	// by is the run of the message that has cancelled the interrupt.
+	// by is the run B.
 	by, gone, err := existingRun(tx, i.Answerer)
 	switch {
 	case gone != nil, err != nil, by.Thread != r.Thread:
 		return false, err
 	case state.IsUnclaimedMessage(by):
 		return true, nil
-	// A host has seen the message. So the decision must be in the retry's first event (r.Tail is still 0 then), and that event must
+	// A host has got the message. So the decision must be in the retry's first event (r.Tail is still 0 then), and that event must
 	// list the message's run as passed.
 	case r.Tail > 0, !slices.Contains(event.PassedBy(started), by.ID):
 		return false, nil
 	}
-	// While the interrupt was cancelled, retention has not kept the runs with earlier decisions on it. Their tools may have run,
-	// and only their records show that. So the retry is allowed only if no run after the interrupted one is deleted.
+	// Runs with earlier decisions on the interrupt may have run their tools, and only their records show that. But retention was
+	// free to delete these runs while the interrupt was cancelled. So walk from the interrupted run (AskedBy) to the end of the
+	// thread, and allow the retry only if no run on the way is deleted.
 	next, err := tx.state.RunOf(i.AskedBy)
 	deleted := false
 	for next != nil && !deleted && err == nil {

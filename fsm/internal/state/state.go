@@ -14,9 +14,9 @@ import (
 // State is the result of the log up to one entry. Apply changes it one entry at a time, and readers never see a part of an entry.
 // They take references at one moment under Mu, and then read without it: see [State.ReadRun] and [State.HoldStore].
 type State struct {
-	// Mu protects the fields below. Apply holds it while it applies one entry, whose changes go into an overlay in memory. The
-	// flusher holds it when it freezes that overlay (a "cut"), and when it drops the overlay after writing it to Badger. Readers
-	// hold it shared while they take references.
+	// Mu protects the fields below, except those that are atomic, never change, or have their own lock. Apply holds it while it
+	// applies one entry, whose changes go into an overlay in memory. The flusher holds it when it freezes that overlay (a "cut"),
+	// and when it drops the overlay after writing it to Badger. Readers hold it shared while they take references.
 	Mu      sync.RWMutex
 	Changed sync.Cond // on Mu: the frozen overlay was dropped, or the machine stops
 	Stopped error     // why the machine accepts no more entries
@@ -31,17 +31,19 @@ type State struct {
 	// the archive. Tasks is the queue of maintenance that readers request from the flusher.
 	OpenRuns  stored.OpenRuns
 	Locks     map[event.LockName]*stored.Lock
-	Sources   map[stored.StreamID]uint64 // how many forks read a log
+	Sources   map[stored.StreamID]uint64 // for each run or plain stream that was forked: how many forks read its records
 	Expiries  stored.Expiries
 	Subs      stored.Subscriptions
 	Schedules stored.Schedules
-	Archive   *stored.Archive // changed in place only while the active overlay has it
+	Archive   *stored.Archive // the first change after a cut makes a copy, and later ones change that copy
 	Packs     PackSource      // never changed
 	Tasks     Tasks           // never changed
 
 	// TouchIndex tells the search index that a run has changed. It never waits, and is never changed.
 	TouchIndex func(event.SID)
 
+	// AccessKeys has its own lock. Roster has the cluster's members and its level, which is the version of the rules that all of
+	// them support. Agents has the settings of each agent, such as a pause.
 	AccessKeys *AccessKeys
 	Roster     atomic.Pointer[event.Roster] // written under Mu
 	Agents     atomic.Pointer[event.Agents] // written under Mu
@@ -109,7 +111,7 @@ func (s *State) Change(apply func()) {
 	s.applying = true
 	apply()
 	s.applying = false
-	s.appliedAt = time.Now() // only for views: see ClocksNow
+	s.appliedAt = time.Now() // ClocksNow estimates the log's time from this
 }
 
 // Meta returns the counts and clocks after the last entry. The caller must not hold Mu.

@@ -63,6 +63,7 @@ func (n storeName) thread() string {
 
 // deletePointers deletes the pointers that lead to the thread of a stream of interrupts. The name of a pointer has only the id of an
 // interrupt or of a run, and its content is the thread's id. So the job reads the stream of interrupts to learn these ids.
+// pointers has the existing pointer streams, by their decoded names.
 func (j *Job) deletePointers(ctx context.Context, interrupts event.StreamName, pointers map[storeName]event.StreamName) error {
 	source := parseStoreName(interrupts)
 	changes, err := readValues[struct {
