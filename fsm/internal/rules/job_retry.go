@@ -21,7 +21,7 @@ import (
 // A queued run that resumes an interrupt blocks the retry, because the cluster has already accepted its decision.
 
 // retryRun creates the run that continues the failed run c.Parent. If the newest run of the thread is already such a retry, it returns
-// that run instead. So a failed run has at most one retry.
+// that run instead. So a failed run has at most one retry. position is the index of the command in its log entry.
 func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
 	failed, refusal, err := existingRun(tx, c.Parent)
 	switch {
