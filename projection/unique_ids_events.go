@@ -12,8 +12,8 @@ import (
 // of event has ids, and replaces them by the unique ones. It edits the bytes of the event, so all other bytes stay as they were sent.
 //
 // A call's "owner" is the message that holds it. That is the parent message that its event names, or else a message that is
-// created for the call, with the call's id (ofCall). A call is "withdrawn" if its TOOL_CALL_END says that it leaves the
-// conversation.
+// created only for the call, with the call's id. Such a message has the flag ofCall. A call is "withdrawn" if its TOOL_CALL_END
+// says that it leaves the conversation.
 
 // edit replaces the bytes [from:to] of an event by text.
 type edit struct {
@@ -55,6 +55,7 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 		r.result(f)
 	case event.TypeActivitySnapshot, event.TypeActivityDelta:
 		if f.has(fMessageID) {
+			// An activity keeps its unique id from run to run. n.activity allocates that id at the first event.
 			r.set(f.get(fMessageID), n.activity(string(f.key(fMessageID))))
 		}
 	case event.TypeReasoningEncryptedValue:
@@ -67,6 +68,7 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 		r.call(f, fParentToolCall)
 		r.message(f, fParentMessageID)
 	case event.TypeRunStarted:
+		// A RUN_STARTED after a terminal event begins the thread's next run. n.run is the number of the run in its thread.
 		if n.ended {
 			n.beginRun(n.run + 1)
 		}
@@ -178,14 +180,15 @@ func (r *idRewriter) callStart(f *eventFields) {
 	}
 }
 
-// startedCall returns the call that an event continues, or adds a new one.
+// startedCall returns the call that an event continues, or adds a new one. A call is "waiting" until it has its result, and
+// only then can its id begin another call.
 func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
 	c := r.waiting(id)
 	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
 		c = r.calls[id] // it continues a stream, although the call already has its result
 	}
-	// r.turn counts the calls that this run has begun (streamed), and notes a call that it continues without having begun it
-	// (continued). A later snapshot needs both to tell this run's calls from earlier ones with the same id.
+	// A later MESSAGES_SNAPSHOT must tell this run's calls from earlier ones with the same id. For that, r.turn has two maps by
+	// id: streamed counts the calls that this run has begun, and continued is 1 if the run continues a call without having begun it.
 	if c == nil {
 		c = r.addCall(id)
 		put(&r.turn.streamed, id, r.turn.streamed[id]+1)
@@ -200,10 +203,12 @@ func (r *idRewriter) result(f *eventFields) {
 	if !f.has(fToolCallID) {
 		return
 	}
+	// call is the unique id of the call to which the result belongs.
 	call := r.callOfResult(string(f.key(fToolCallID)))
 	r.recordResult(call)
 	r.set(f.get(fToolCallID), call)
 	if f.has(fMessageID) {
+		// The result is a message of its own. uniqueIDs.result allocates its id, unless it corrects an earlier result of the call.
 		r.set(f.get(fMessageID), r.uniqueIDs.result(string(f.key(fMessageID)), call))
 	}
 }
@@ -228,7 +233,8 @@ func (r *idRewriter) outcome(f *eventFields) {
 		}
 		call := r.uniqueIDs.call(string(keyBytes(callID)))
 		r.set(callID, call)
-		// Remember the interrupt's call if its id was replaced, so that a joining client gets the interrupt with the unique id.
+		// A client that joins later must get the interrupt with the call's unique id. So remember that id if it differs from the
+		// original one. Otherwise forget what an earlier interrupt with the same id has left.
 		if scan.IsString(id) && call != string(keyBytes(callID)) {
 			put(&r.interruptCalls, string(keyBytes(id)), call)
 		} else if scan.IsString(id) {

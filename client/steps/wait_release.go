@@ -12,16 +12,17 @@ import (
 )
 
 // A run that does nothing but wait needs no host. This file decides when such a run leaves its host, and releases it until the wait
-// is over.
+// is over. An execution is this host's work on one run. A host "drains" while it shuts down: it finishes or releases its runs.
 
 // ErrWaiting is the cause of the agent's ended context when the run leaves its host because it only waits. This is no
 // failure. A host calls the agent again when the wait is over.
 var ErrWaiting = errors.New("the run waits without a host")
 
-// departure is the cause with which the waiter stops the work, so that the run leaves its host. It has what the run waits for.
+// departure is the cause with which wait_scheduler.go stops the agent's work, so that the run leaves its host. It has what
+// the run waits for.
 type departure struct {
 	awaited client.Awaited
-	until   event.Time // on the clock of the execution
+	until   event.Time // on the clock of the execution. 0: the run waits for no time
 }
 
 func (*departure) Error() string        { return ErrWaiting.Error() }
@@ -31,7 +32,8 @@ const (
 	// keepFor is the longest wait for which a host keeps a run.
 	keepFor = 5 * time.Second
 	// lingerFor is how long a run must be quiet before it leaves, if a goroutine has got a result and has called no step since.
-	// That goroutine may still work on the result. Otherwise the much shorter settleFor is enough.
+	// That goroutine may still work on the result. Otherwise the much shorter [settleFor] is enough, in which other goroutines
+	// can call their steps.
 	lingerFor = time.Second
 	// A run that is released while it waits for children is replayed each time that one of them ends. fewSteps is the number of
 	// steps up to which that is cheap enough. A run that has replayed more stays on its host for a while (ClaimedRun.Stay).
@@ -47,10 +49,10 @@ type waitingRun struct {
 	movable       bool // the run can wait without a host. It must be from a claim, because only a claim brings it back
 	shortWait     bool // a timer is over within keepFor
 	draining      bool // the host must stop
-	drainAwaitsIt bool // the run has a wait that must end before the host stops
+	drainAwaitsIt bool // the drain lets a wait end here, so that the step around that wait can finish
 }
 
-// describeWaitingRun describes the run of x. The caller holds x.openSteps.mu.
+// describeWaitingRun describes the run of x. The caller holds x.openSteps.mu. x.openSteps.parked has the open steps that wait.
 func describeWaitingRun(x *execution, awaited client.Awaited, shortWait bool) waitingRun {
 	steps := x.openSteps
 	run := waitingRun{
@@ -101,8 +103,8 @@ func (r waitingRun) decide() releaseDecision {
 func (x *execution) depart(ctx context.Context, d *departure) error {
 	until := d.until
 	if until != 0 {
-		// The cluster accepts a time of at most 400 days ahead (MaxStartMs). So limit until to now, minus an hour of margin, plus
-		// those days. After that, the next host sleeps again. toLog converts from the execution's clock to the cluster's.
+		// The cluster accepts a time of at most 400 days ahead (MaxStartMs). So a longer wait is cut to one hour less than that, as
+		// a margin. The host that gets the run then waits for the rest. toLog converts from the execution's clock to the cluster's.
 		until = x.clock.toLog(min(until, x.clock.after(-time.Hour)+event.MaxStartMs))
 	}
 	for maybeReleased := false; ; {

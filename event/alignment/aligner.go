@@ -58,6 +58,7 @@ type Aligner struct {
 	readyBytes int
 	ended      bool // the replay has ended
 
+	// These counts are described at the methods with the same names, such as [Aligner.Taken].
 	taken, matched, skipped, lacking, appended int
 }
 
@@ -124,7 +125,8 @@ func (a *Aligner) Ready(most, maxBytes int) []event.Event {
 // Confirm must be called when the first n events of [Aligner.Ready] were written to the log at Tail.
 func (a *Aligner) Confirm(n int) {
 	for _, it := range a.ready[:n] {
-		// These events will never be read from the log. So the log's tracker of chunk streams gets them here.
+		// These events will never be read from the log. So the log's tracker of chunk streams gets them here. A lane is the id of
+		// the event's subagent.
 		stored := item{typ: it.typ, fields: it.fields, lane: it.lane}
 		a.ahead.chunks.take(&stored)
 		a.readyBytes -= len(it.event.Raw)
@@ -158,7 +160,7 @@ func (a *Aligner) Again(ctx context.Context, outcomeUnknown bool) error {
 func (a *Aligner) End() {
 	a.ended = true
 	// If the replay has gone beyond the log's end, it has left out the stored CUSTOM and RAW events that are still buffered.
-	// They all count as skipped.
+	// passLive drops the buffered ones before a position, here all of them, and counts them as skipped.
 	if a.ahead.caughtUp() && (len(a.ready) > 0 || a.appended > 0) {
 		a.passLive(math.MaxUint64)
 	}
@@ -175,6 +177,7 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 		it := newItem(e, &a.chunks)
 		it.ordinal = a.taken
 		if v, err = a.match(ctx, it); err == nil {
+			// If the event closes chunk streams, the log must have no further text in them.
 			err = a.checkClosedStreams(it)
 		}
 	}
@@ -209,7 +212,8 @@ func (a *Aligner) takeSame(ctx context.Context, e event.Event) (bool, error) {
 	return true, nil
 }
 
-// tooFarApart returns the error for streams whose order differs too much to compare them.
+// tooFarApart returns the error for streams whose order differs too much to compare them: more than [maxAheadBytes] of one
+// side's events wait for the other side.
 func (a *Aligner) tooFarApart(it *item) error {
 	first := a.ahead.first()
 	if first == nil {

@@ -21,6 +21,8 @@ type Overlay struct {
 	// Meta describes the whole state up to and including this overlay, such as the last applied entry of the log.
 	Meta Meta
 
+	// Names says which run an id stands for. Runs has the new state of each changed run. Changed says what has happened to a run
+	// or a stream, and so which of its keys the flush must write.
 	Names      map[event.RunID]NameEntry // zero: the id is forgotten
 	Runs       map[StreamID]*Run         // nil: deleted
 	Changed    map[StreamID]change
@@ -39,10 +41,12 @@ type Overlay struct {
 	StreamNames map[event.StreamName]NameEntry
 	Streams     map[StreamID]*Stream // nil: gone
 	sources     map[StreamID]uint64  // how many forks read a log
-	// DoomedStreams are deleted streams and their names. Swept are deleted runs that no fork reads any more.
+	// DoomedStreams are deleted streams and their names. Swept are runs that were deleted earlier, and whose last fork is gone now.
+	// Despite the name, their keys are still there: the flush marks them for the background sweep.
 	DoomedStreams map[StreamID]event.StreamName
 	Swept         map[StreamID]struct{}
 
+	// The [NameIndex] is an index of the run ids and threads that Badger has.
 	nameChanges map[string]int // by key: +1 if the [NameIndex] gets it after the flush, and -1 if it loses it
 
 	removed       map[string]struct{} // keys that the flush deletes after all its other writes
@@ -54,7 +58,7 @@ type Overlay struct {
 	waiting map[string]bool // keys of the index of ended runs that wait for the archive; false: removed
 
 	Bytes int // estimated size of the transaction that writes it
-	Keys  int
+	Keys  int // estimated number of keys in that transaction
 	// continued is the number of logs that have records in this overlay and before it. A flush writes several keys for each,
 	// however few records it has. So with many such logs, the overlay may grow larger before its cut: see overlay_flush_thresholds.go.
 	continued int
@@ -125,7 +129,8 @@ func (o *Overlay) Grow(size int) {
 // Dirty reports whether there is anything to write; the applied index alone counts too.
 func (o *Overlay) Dirty(flushed uint64) bool { return o.Meta.Index > flushed }
 
-// SetName records what a run's name stands for. For a deleted run it sets DeletedAt, if the cluster frees such ids later.
+// SetName records what a run's id stands for. For a deleted run it also sets DeletedAt, which stays 0 unless the cluster's
+// retention frees the ids of deleted runs after some time (ForgetAfterMs).
 func (o *Overlay) SetName(id event.RunID, n NameEntry) {
 	if _, ok := o.Names[id]; !ok {
 		o.Grow(len(id) + 24)
@@ -169,7 +174,7 @@ func (o *Overlay) SetSpan(s StreamID, seq uint64, span *event.Span) {
 	if _, ok := o.spans[id]; !ok {
 		size := 64
 		if span != nil {
-			size += len(span.ID) + len(span.Lane)
+			size += len(span.ID) + len(span.Lane) // Lane is the id of the span's subagent
 		}
 		o.Grow(size)
 	}
@@ -287,7 +292,7 @@ func (o *Overlay) AddRecord(r *LogHead, epoch event.Epoch, t event.Time, raw []b
 // segmentKeyBytes is about what a segment takes beside its records.
 const segmentKeyBytes = 64
 
-// countRecord counts a new record of a log.
+// countRecord updates a log's head for a new record: its chain, size and tail. It also adds the record to the overlay's size.
 func countRecord(o *Overlay, r *LogHead, record []byte) {
 	r.Chain = chainNext(r.Chain, record)
 	r.Bytes += uint64(len(record))

@@ -48,8 +48,10 @@ func (d *removalBatch) addOf(s stored.StreamID, kinds ...byte) error {
 }
 
 // addThreadCheckpoints adds the checkpoints and the stored summary of a deleted run's thread, because they contain the run's
-// text. mark is the first byte of the key that marks the run for this sweep. The value of that key is the hash of the thread.
-// Older versions wrote no hash, and then nothing is added.
+// text. A checkpoint is the saved state of a projection.
+//
+// mark is the first byte of the key that marks the run for this sweep. The value of that key is the hash of the thread. If the
+// value has no hash, as in the marks of older versions, nothing is added.
 func (d *removalBatch) addThreadCheckpoints(mark byte, s stored.StreamID) error {
 	var thread []byte
 	err := d.store.View(func(txn *badger.Txn) (err error) {
@@ -70,8 +72,8 @@ func (d *removalBatch) addThreadCheckpoints(mark byte, s stored.StreamID) error 
 // so the log stays in the backlog until all else is gone.
 func (c *Chores) sweep(b *backlog, addKeys func(*removalBatch, stored.StreamID) error, lastKeys func(*badgerdb.DB, stored.StreamID) ([][]byte, error)) (bool, error) {
 	d := removalBatch{store: c.Store.DB}
-	// A step ends when its batch is full, or when the time for maintenance is over. It continues until it has found at least
-	// one key, so that it always makes progress.
+	// A step ends when its batch is full, or when the time for maintenance is over (c.until; zero: no limit). It continues until
+	// it has found at least one key, so that it always makes progress.
 	for !d.full() && (len(d.keys) == 0 || c.until.IsZero() || time.Now().Before(c.until)) {
 		s, ok, err := b.next(d.store)
 		if err != nil {
@@ -96,8 +98,8 @@ func (c *Chores) sweep(b *backlog, addKeys func(*removalBatch, stored.StreamID) 
 	if len(d.keys) == 0 {
 		return false, nil
 	}
-	// The reclaimer frees the disk space later. After large removals, it writes a mark of its own, so that a restart does not
-	// forget that work.
+	// The reclaimer frees the disk space later. After large removals, reclaimer.mark stores a reminder of that work, so that a
+	// restart does not forget it. That key has nothing to do with the marks of logs.
 	c.reclaimer.recordRemoval(d.bytes)
 	return true, errors.Join(d.store.Remove(d.keys), c.reclaimer.mark())
 }
@@ -114,12 +116,13 @@ func (c *Chores) SweepDoomed() (bool, error) {
 }
 
 // SweepForgotten removes the last keys of forgotten runs, such as the head that says that the run is deleted. It first lets
-// SweepDoomed finish, because only that head shows that the other keys of a deleted run are left over.
+// SweepDoomed finish. Otherwise a run's other keys could still be there, with no head to show that they belong to a deleted run.
 func (c *Chores) SweepForgotten() (bool, error) {
 	if did, err := c.SweepDoomed(); did || err != nil {
 		return did, err
 	}
 	return c.sweep(&c.forgotten, func(d *removalBatch, _ stored.StreamID) error {
+		// A forgotten run has only last keys, whose size sweep does not count. So add no key here, but an estimate of that size.
 		d.bytes += forgottenBytes
 		return nil
 	}, func(_ *badgerdb.DB, s stored.StreamID) ([][]byte, error) {

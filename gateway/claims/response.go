@@ -30,8 +30,9 @@ const (
 const maxRunIDs = 500
 
 // stayMs is for a run that only waits for its children. Normally its host releases it, and a host replays it when a child ends.
-// To save that replay, the host may keep the run for stayMs. The kept run uses no slot of its host or of its concurrency limit.
-// But it would use a slot of its agent's concurrency setting, so the runs of an agent with that setting cannot stay.
+// To save that replay, the host may keep the run for stayMs. The kept run does not count for its host's capacity, nor for its own
+// concurrency limit. An agent can also have a concurrency setting, for all its runs, and for that it would still count. So the
+// runs of such an agent cannot stay.
 const stayMs = 60_000
 
 // claimedRun is one run in the response to a claim.
@@ -60,6 +61,7 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 	}
 	ctx, cancel := context.WithTimeout(c.Request.Context(), time.Duration(leaseMs)*time.Millisecond/beginningsTimeDivisor)
 	defer cancel()
+	// The beginnings come from this node's state, so it must first apply the claim. If that takes too long, they are left out.
 	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, got.index) == nil {
 		left := beginningsBytes
 		for i := range runs {
@@ -87,6 +89,7 @@ func (api *API) respond(c *gin.Context, got claimOutcome, r *claimRequest) error
 		StayMs   int64      `json:"stayMs,omitempty"`
 		confirmationRequest
 	}{confirmationRequest: got.unconfirmed, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
+	// Without a time of the log in the outcome, the response omits Now, Clock and Leaps.
 	if got.Now != 0 {
 		rest.Clock, rest.Leaps = clock.TimeOfDay(), &clock.LeapsMs
 	}
@@ -161,8 +164,9 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
 			input = []byte(given.Raw)
 		}
-		// The history is the run's branch up to offset 1, so it ends with the messages of the input. A run from before an upgrade
-		// keeps the rules of its time, which is why the roster, with the levels of the cluster, is passed.
+		// The history is the run's branch up to offset 1, so it ends with the messages of the input. Upgrades have changed how a
+		// transcript merges snapshots (Kind), and how a conversation is summarized (HadConversations). The roster tells whether the
+		// run began before them, and so must get the former rules.
 		roster := api.State.Runs.Roster()
 		branch, release, err := hosthistory.Branch(ctx, api.Runs, first, 1, hosthistory.Kind(roster, &firstHead))
 		if err != nil {
@@ -170,6 +174,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		}
 		defer release()
 		summarized := wanted.summary.Of(branch, roster.HadConversations(firstHead.StartedAt))
+		// The host's limit applies to the history without the input. NextSummary is nil unless the host must summarize first.
 		if size := summarized.Transcript.Size(); size-len(input) <= wanted.messageBytes && summarized.NextSummary(wanted.summary.Limits) == nil {
 			messages = projection.AppendHistory(make([]byte, 0, size), summarized.Transcript)
 			runIDs = runIDsOf(&branch)

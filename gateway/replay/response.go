@@ -97,7 +97,7 @@ func (a *responder) write(b []byte) error {
 	return flow.IgnoreUnsupported(a.rc.Flush())
 }
 
-// beat writes an empty line at intervals, unless another line is being written.
+// beat writes an empty line at intervals while the log lacks some of the received events, unless another line is being written.
 func (a *responder) beat() {
 	tick := time.NewTicker(beat)
 	defer tick.Stop()

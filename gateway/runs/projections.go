@@ -32,19 +32,23 @@ func (api *API) projectionRoutes(route request.Router) {
 	route(http.MethodGet, "/v1/runs/:runId/markdown", access.Run(event.MayRead), api.getMarkdown)
 }
 
-// A "head function" writes the first fields of a response, up to the field "offset". It has nothing to do with the head of a run.
-// runIDHead writes only the run's id, so the outline uses it, too.
+// A "head function" writes the fields of a response that come before the field "offset". It has nothing to do with the head of
+// a run. The next three functions are head functions.
+
+// transcriptHead writes the ids of the run and of its thread.
 func transcriptHead(dst []byte, r *event.Run) []byte {
 	dst = runIDHead(dst, r)
 	dst = response.AppendString(append(dst, `"threadId":`...), string(r.ThreadID))
 	return append(dst, ',')
 }
 
+// runIDHead writes only the run's id.
 func runIDHead(dst []byte, r *event.Run) []byte {
 	dst = response.AppendString(append(dst, `"runId":`...), string(r.RunID))
 	return append(dst, ',')
 }
 
+// stateHead writes nothing.
 func stateHead(dst []byte, _ *event.Run) []byte { return dst }
 
 // selection says which part of a projection a response has. Variables of this type are called part.
@@ -182,8 +186,9 @@ type projectionRead struct {
 }
 
 // kindToFold returns the kind of projection to compute, which is usually the requested one. The exception is a host that reads
-// its conversation: the transcript of a branch, up to an offset or a summary. An upgrade has changed the rules of transcripts,
-// but all hosts of a run must get the same history. So a run from before that upgrade can get the older kind of transcript.
+// its conversation: the transcript of a branch, up to an offset or a summary. All hosts of a run must get the same history, but
+// [event.LevelSnapshotOrder] has changed the order in which a transcript merges a MESSAGES_SNAPSHOT. So a run from before that
+// level gets [projection.KindLevel15Transcript], with the former order, as long as a host or a retry can continue it.
 func (api *API) kindToFold(kind projection.Kind, run *event.Run, part selection, hasOffset bool) projection.Kind {
 	if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (hasOffset || part.summary.At != "") {
 		return hosthistory.Kind(api.Reader.Roster(), run)
@@ -206,7 +211,9 @@ func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte
 	defer release()
 	// With ?summarized, the newest summary replaces the messages that it covers. If the conversation is still too long, next
 	// says what the host must summarize first. The response then has that instead of the messages.
-	// HadConversations chooses the rules for this: a run keeps those of the cluster's level at its start.
+	//
+	// event.LevelConversations has changed which reasoning stays after a summary, and how characters count. HadConversations says
+	// whether the run began at that level or later, and so gets these changes.
 	conversation := part.summary.Of(branch, api.Reader.Roster().HadConversations(read.run.StartedAt))
 	fold, next := conversation.Transcript, conversation.NextSummary(part.summary.Limits)
 	if next != nil {
@@ -245,7 +252,8 @@ func isImported(run *event.Run) bool {
 	return imported
 }
 
-// fold computes a projection. The result names its runs only for a branch. The caller calls release when it has read it.
+// fold computes a projection, which is then in out.Folds[0]. Only for a branch does out.Runs list the runs. The caller calls
+// release when it has read the result.
 func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, at event.Offset, scope event.Scope) (out projection.ThreadFold, release func(), err error) {
 	switch {
 	case scope != event.ScopeBranch:
@@ -274,8 +282,10 @@ func (r runIDs) Append(dst []byte, i int) []byte {
 // sends that token with its next request, and the response then leaves out what the reader has.
 func (part selection) appendBranch(dst []byte, branch *projection.ThreadFold) []byte {
 	switch ids := runIDs(branch.Runs); {
+	// The scope is not a branch, so there is no field runIds.
 	case len(ids) == 0:
 	case part.known != nil:
+		// The reader has sent a token, so the ids that it has are left out.
 		dst = part.known.Append(append(dst, `,"runIds":`...), "runIds", ids)
 	default:
 		dst = append(dst, `,"runIds":[`...)

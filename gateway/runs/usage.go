@@ -92,7 +92,8 @@ func (f *usageCounter) usageOf(ctx context.Context, run *event.Run) (u event.Run
 }
 
 func (f *usageCounter) addChild(ctx context.Context, sum *event.RunUsage, child *event.Run) error {
-	// Skip a child that was counted already or is hidden. The check also fails if the request has ended, which is an error.
+	// Skip a child that was counted already or is hidden. A nil visibleTo permits every run. The check also fails if the request
+	// has ended, which is an error.
 	if f.seen[child.RunID] || f.visibleTo.Run(ctx, event.MayRead, child.RunID) != nil {
 		return ctx.Err()
 	}

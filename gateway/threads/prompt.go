@@ -30,7 +30,12 @@ import (
 // that fit, adds the model's original replies from step records (prompt_original_replies.go), and converts the result.
 //
 // Each host of a run must get the same prompt, also after an upgrade, because the names of its steps can depend on it. So
-// the rules depend on the level that the cluster had when the run began.
+// the rules depend on the level that the cluster had when the run began. Two flags of [projection.Packing] say which apply:
+//
+//   - OlderRun: the run began before [event.LevelLifetimes]. A shortened prompt can then lack the user's newest message, roles
+//     need not alternate, and the prompt has only the kinds of files that Chat Completions takes.
+//   - Weighed: the run began at [event.LevelConversations] or later. A binary file then counts for maxChars with an estimate
+//     instead of its characters, and the reasoning of original replies counts, too.
 
 // promptQuery is a request for a prompt.
 type promptQuery struct {
@@ -125,7 +130,8 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 		return nil, err
 	}
 	options := read.packing.PromptOptions()
-	// Weighed says that the run has the newest rules for the size of a prompt. read.older is empty without a summary.
+	// After a summary, runlog adds a short reply of its own. AfterSummary tells the conversion to expect it. read.older is empty
+	// without a summary.
 	options.AfterSummary = read.packing.Weighed && len(read.older) > 0
 	options.LeftOut = q.leftOut
 	options.ChatFilesOnly = options.ChatFilesOnly || !q.allFiles
@@ -137,7 +143,7 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 		}
 	}
 	// The reasoning of the original replies counts for maxChars, but only now is it known which replies are sent. So the
-	// messages are selected a second time. Runs with older rules, and requests without a limit, skip this.
+	// messages are selected a second time. Runs without Weighed, and requests without a limit, skip this.
 	if read.packing.Weighed && len(options.Answers) > 0 && q.maxChars < maxEnvelopeChars {
 		if err := q.selectMessages(ctx, runs, read, options.Answers); err != nil {
 			return nil, err
@@ -151,6 +157,7 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 	}
 	p := export.Convert(read.Messages, q.format, options)
 	b := response.AppendString([]byte(`{"threadId":`), string(q.thread))
+	// "pictures" has the ids of the activities whose generated pictures the prompt shows in a message of the user.
 	b = fmt.Appendf(b, `,"format":%q,"kept":%d,"omitted":%d,"pictures":[`, q.format, read.Kept, read.Omitted)
 	for i, id := range p.Pictures {
 		if i > 0 {
@@ -191,13 +198,12 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 			return nil, event.ErrRunNotFound // a deleted run may have belonged to a thread that the caller may not read
 		case err != nil:
 			return nil, err
-		case run.Tail == 0: // it has no user message yet
+		case run.Tail == 0: // it has no user message yet. The error names offset 1, the end of the input
 			return nil, &event.OffsetOutOfRange{Offset: 1}
 		case id == q.head && q.at > run.Tail:
 			return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: run.Tail}
 		case id == q.head:
-			// OlderRun selects the oldest rules for shortening. Weighed selects the newest ones, in which a binary file counts
-			// as an estimate.
+			// The two flags are described at the top of this file.
 			read.packing.OlderRun = !q.roster().HadLifetimes(run.StartedAt)
 			read.packing.Weighed = q.roster().HadConversations(run.StartedAt)
 			read.kind = hosthistory.Kind(q.roster(), &run)
@@ -221,6 +227,7 @@ func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *pr
 		return err
 	}
 	defer release()
+	// short.Transcript is the whole conversation, unless the request wants a summary in place of the older messages.
 	short := q.summary.Of(branch, read.packing.Weighed)
 	read.Rehydration = read.packing.ForPromptWith(short.Transcript, read.later, replies)
 	read.runs, read.bytes = slices.Clone(branch.Runs), short.Transcript.Size()

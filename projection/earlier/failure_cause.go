@@ -16,8 +16,8 @@ import (
 type exception struct {
 	text string
 	by   []string // the names of the steps whose errors it wraps. Older hosts do not store them
-	// deliberate says that the agent has thrown the exception on purpose: it is not one of [codeFaults]. The reader of the
-	// run's events clears it later if RUN_ERROR shows an error of runlog, such as steps_diverged.
+	// deliberate says that the agent has thrown the exception on purpose: it is not one of [codeFaults]. failed_run_events.go
+	// clears it later if the run's RUN_ERROR shows an error of runlog itself, such as steps_diverged.
 	deliberate bool
 }
 
@@ -65,10 +65,14 @@ func (s *scope) causes(e exception) (causes []*stepCall) {
 }
 
 // guessCause guesses the cause if the exception neither names nor quotes a step: the agent has probably caught the last failure, and
-// thrown its own exception. A failed tool does not count, because the model got that failure as a result. With anyFailure, every
-// failure counts that the agent has seen. The result has at most one step.
+// thrown its own exception. So it guesses only for a deliberate exception. A failed tool does not count, because the model got
+// that failure as a result. The result has at most one step.
+//
+// With anyFailure, every failure counts that the agent has seen. That is for a forced retry, if the retry before it has
+// stored no step.
 func (s *scope) guessCause(e exception, anyFailure bool) []*stepCall {
 	return s.lastFailed(func(c *stepCall) bool {
+		// c.failures has the records of the step's failures, cancels and interruptions, and is not empty here.
 		// The agent has not seen the failure of a step that it has cancelled, or that it has given up after a lost race.
 		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.isGivenUp()
 		// A "package step" is one that a client library makes for its own bookkeeping.
@@ -101,7 +105,7 @@ type scopeFailure struct {
 	// causes has the innermost steps whose failures have ended it, or that a timeout has cut off.
 	causes []string
 	// laterStep is a step that began between such a failure and the throw, or "". It may have undone earlier work, as a refund
-	// after a failed delivery does. So a retry then needs force.
+	// after a failed delivery does. So the run can then be retried only with the option force.
 	laterStep string
 }
 
@@ -118,8 +122,8 @@ func (s *scope) describeFailure(into *scopeFailure, causes []*stepCall) {
 		if into.laterStep != "" || len(causes) == 0 {
 			return
 		}
-		// Look for a step that the function has called after the first cause had ended, and before it threw. A step that a retry
-		// need not call (!isRequired) does not count. Nor does a cause, or the bookkeeping of a client library.
+		// Look for a step that the function has called after the first cause had ended, and before it threw (!afterThrow). A step
+		// that a retry need not call (!isRequired) does not count. Nor does a cause, or the bookkeeping of a client library.
 		if c.isRequired && !c.afterThrow && c.called.after(causes[0].ended) && !slices.Contains(causes, c) && !isPackageStep(c.name) {
 			into.laterStep = c.name
 		}

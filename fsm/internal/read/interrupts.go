@@ -216,8 +216,8 @@ func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fing
 
 // isResumed reports whether one of the open runs has resolved an interrupt.
 //
-// If the run with the decision fails, the interrupt normally opens again. With i.Stays it remains resolved, because its tool may
-// have run. An open retry can then repeat that decision, so it counts, too.
+// Normally, an interrupt opens again if the run with the decision fails. Apply sets i.Stays if it must remain resolved instead,
+// because its tool may have run. A retry of the failed run can repeat the decision. So with i.Stays, any open retry counts, too.
 func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
 	return i.Status == event.InterruptResolved &&
 		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
@@ -231,12 +231,12 @@ func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.
 	at := make(map[string]event.RunID)
 	for _, i := range list {
 		switch {
-		// A newer run (FormerAsker) has used the same interrupt id, and a transcript keeps only the last call for an id. So the
-		// transcript must end with this interrupt's own run.
+		// The interrupt is about a tool call (i.Call). A newer run (FormerAsker) has ended first, with an interrupt of the same id.
+		// A transcript keeps only the last call for an id, so it must end with this interrupt's own run.
 		case i.Call != "" && slices.Compare(i.AskedBy[:], i.FormerAsker[:]) < 0:
 			at[i.ID] = i.Asked
-		// The interrupted run comes after an open run, and the current transcript ends in the first open run. The transcript up
-		// to the last interrupted run has the call.
+		// The interrupted run is newer than the thread's first open run. The current transcript ends in that open run, so it lacks
+		// the call. The transcript up to the last interrupted run has it.
 		case len(open) > 0 && slices.Compare(open[0].SID[:], i.AskedBy[:]) < 0:
 			at[i.ID] = list[len(list)-1].Asked
 		}

@@ -23,7 +23,8 @@ func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
 	// Both lines add the change to the state hash, with which nodes compare their states.
 	tx.effect(c.Term)
 	tx.effects.WriteString(mt.ClusterID)
-	// The cluster was just created from a backup, and this is its first leader.
+	// The cluster was just created from a backup, and this is its first leader. beginEra moves the change feed and the locks
+	// beyond all offsets and epochs that the former cluster can have given out.
 	if tx.state.Roster.Load().Refounded {
 		beginEra(tx)
 	}

@@ -125,7 +125,8 @@ func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
 	if refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
-	// Nothing changes if the run has no limit, its lease is released, or it takes back a slot that it already has.
+	// Nothing changes if the run has no limit, its lease is neither held nor expired (!Placed), or it takes back a slot that it
+	// already has.
 	if !r.Dispatch.Limited() || !r.Lease.Placed() || !c.Yield && r.Dispatch.Place == event.PlaceTaken {
 		return event.Result{Run: r.View()}, nil
 	}
