@@ -27,9 +27,11 @@ type erasureRequest struct {
 	Start bool   `json:"start,omitempty"`
 }
 
-// Erasure says whether the content that was deleted up to an applied index has left the bucket. With start, the leader
-// erases it now. This also deletes the backup of all earlier states. Erasure does not wait for that work. It returns nil if
-// the cluster has never used its archive.
+// Erasure reports whether the content that was deleted up to an applied index has left the bucket. It returns nil if the
+// cluster has never used its archive.
+//
+// With start, it also makes the leader erase that content now, and does not wait for this work. Such an erasure deletes the
+// backup of all earlier states, too.
 func (a *Archive) Erasure(ctx context.Context, index uint64, start bool) (*event.ArchiveErasure, error) {
 	if !a.State.Archive().Used {
 		return nil, nil
@@ -53,7 +55,7 @@ type erasureQueue struct {
 
 	mu           sync.Mutex
 	wanted, done uint64    // the log indexes up to which an erasure is requested, and up to which it is finished
-	retried      time.Time // when a request last ended the pauses after failures
+	retried      time.Time // when mayRetry last returned true
 }
 
 // serve calls erase if a request is not done yet. erase returns the index up to which the deletions have left the bucket.
@@ -100,7 +102,8 @@ func (e *erasureQueue) submit(q erasureRequest) event.ErasureState {
 	return event.ErasureRunning
 }
 
-// mayRetry reports whether a request may end the pauses after failures. It allows this once in each interval.
+// mayRetry reports whether a request may make failed work start again now, instead of after its backoff. It returns true at most
+// once in each interval, and records that time.
 func (e *erasureQueue) mayRetry(interval time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -111,8 +114,8 @@ func (e *erasureQueue) mayRetry(interval time.Duration) bool {
 	return true
 }
 
-// erasureRetryEvery is how often failed work is repeated while a client waits, as a multiple of Config.ShipEvery. Otherwise
-// the pauses grow to half an hour.
+// erasureRetryEvery is how often failed work is repeated while a client waits, as a multiple of Config.ShipEvery. Without a
+// waiting client, the backoff after failures grows to half an hour.
 const erasureRetryEvery = 10
 
 // handleErasure handles a node's request about an erasure.
@@ -131,6 +134,7 @@ func (l *leader) handleErasure(ctx context.Context, q erasureRequest) (*event.Ar
 	return reply, nil
 }
 
+// erasureProgress returns how far the erasure of q is. With q.Start, it also queues that erasure, and retries failed work.
 func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureRequest) event.ErasureProgress {
 	switch _, pending := state.OldestErasure(); {
 	case !pending:
@@ -142,13 +146,13 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureRequest) even
 	}
 	p := event.ErasureProgress{State: l.erasures.submit(q)}
 	problem := l.problems.first()
-	// An earlier attempt has failed with problem. If a new attempt is running, it may succeed, so the erasure is not reported as
-	// failing. The exception is a directory that hangs, because the new attempt would then never end.
+	// problem is the error of an earlier attempt. While a new attempt runs, that error is not reported, because the attempt may
+	// succeed. The exception is a bucket that does not respond, such as a hanging network directory: the attempt would never end.
 	hangs := errors.Is(problem, errNoResponse)
 	if problem == nil || p.State == event.ErasureDone || l.erasures.serving.Load() && !hangs {
 		return p
 	}
-	// The erasure is failing, and an operator waits for it. End the long pauses of the round and of the backup.
+	// The erasure is failing, and an operator waits for it. End the backoff of the round and of the backup.
 	if q.Start && l.erasures.mayRetry(erasureRetryEvery*l.ShipEvery) {
 		signal(l.retryRound)
 		if shipper := l.shipper.Load(); shipper != nil {
@@ -171,7 +175,7 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	deletedUpTo := r.State.LogTime()
-	// The flags r.rewrite and r.erase mark steps of a round as due. rewriteStale replaces the packs that have deleted runs.
+	// rewriteStale replaces the packs that have deleted runs. It looks for them only if the flag r.rewrite is set.
 	r.rewrite = true
 	if err := r.rewriteStale(ctx); err != nil {
 		return 0, err
@@ -179,13 +183,14 @@ func (r *rounds) eraseNow(ctx context.Context) (uint64, error) {
 	if err := r.replaceBackup(ctx); err != nil {
 		return 0, err
 	}
-	// A leader that was killed a moment ago can have left an unfinished upload. If this node may still write to the bucket, it
-	// drops all uploads from before began. None of them is its own, because the steps above have waited for those.
+	// A leader that was killed a moment ago can have left an unfinished upload. So check that this node may still write to the
+	// bucket, and then drop all uploads from before began. None of them is its own, because the steps above have waited for those.
 	if err := r.mayWrite(ctx); err != nil {
 		return 0, err
 	}
 	r.dropUnfinished(ctx, began)
-	// eraseOld deletes the replaced packs, which the backup does not need any more.
+	// eraseOld deletes the replaced packs, which the backup does not need any more. replaceBackup has set r.erase, so the step is
+	// due. stepIfDue clears that flag after a success.
 	if err := stepIfDue(ctx, &r.erase, r.eraseOld); err != nil {
 		return 0, err
 	}
@@ -215,8 +220,8 @@ func (r *rounds) replaceBackup(ctx context.Context) error {
 // restore has inherited from an earlier cluster do not count.
 func (s *session) checkPacks(ctx context.Context, deletedUpTo event.Time) error {
 	if oldest, pending := s.State.Archive().OldestErasure(); !pending || oldest > deletedUpTo {
-		// No deletion up to that time is pending. The packs are not examined then, because a damaged pack still counts as stale
-		// after its deleted runs were overwritten with zeros.
+		// No deletion up to that time is pending, so the check below could only give a false alarm. A damaged pack cannot be
+		// replaced, so its deleted runs are overwritten with zeros instead, and it keeps its StaleSince.
 		return nil
 	}
 	return s.State.EachPack(ctx, func(pack fsm.Pack) error {

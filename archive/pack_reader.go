@@ -122,7 +122,7 @@ func (r *reader) ReadBlock(ctx context.Context, b fsm.Block) ([]byte, error) {
 	return nil, errStalled
 }
 
-// find returns a block from the cache. Otherwise it returns its fetch and how long to wait for it.
+// find returns a block from the cache. Otherwise it starts or joins the block's fetch, and returns that and how long to wait.
 func (r *reader) find(b fsm.Block) (data []byte, f *fetch, wait time.Duration, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -24,7 +24,8 @@ type Condition struct {
 	// Exists requires that the run or stream exists, and that it has one of Versions if there are any.
 	Exists   bool
 	Versions []StreamVersion
-	// Unless is nil below [LevelLifetimes].
+	// Unless is If-None-Match, or nil without that header. It is always nil in a cluster below [LevelLifetimes], whose nodes
+	// ignore the header.
 	Unless *Exclusion
 }
 
@@ -66,7 +67,7 @@ func (c *Conditional) Kind() Kind {
 //
 //   - Conditional: run; stream; flag [tail uvarint]; must exist flag; count uvarint, and per version: generation, tail
 //     uvarint, closed flag; the whole other command, as a str
-//   - Excluding: a Conditional; count and versions of If-None-Match, none for *
+//   - Excluding, if Unless is set: as Conditional; then the count and the versions of Unless. A count of 0 is If-None-Match: *
 func (c *Conditional) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(encoding.AppendBytes(dst, c.If.Run), c.If.Stream)
 	dst = encoding.AppendFlag(appendOptional(dst, (*uint64)(c.If.Tail)), c.If.Exists)
@@ -122,9 +123,12 @@ func decodeConditional(w *wireDecoder) Command {
 func init() {
 	row := &kinds[KindConditional]
 	row.decode = decodeConditional
-	// A node with a full disk accepts the command if it would accept the inner one: see [Grows].
+	// A node with a full disk rejects commands that add data, unless finishes returns true: see [Grows]. Here it returns true
+	// if the node would accept the inner command.
 	row.finishes = func(c Command) bool { return !Grows(AppendCommand(nil, c.(*Conditional).Command)) }
-	row.repeatable = func(c Command) bool { // with a producer, the condition does not apply to the retry
+	// repeatable says whether the command may be proposed again after an unknown outcome. The first attempt may have made the
+	// condition false. That does no harm to an append with a producer, because Apply checks no condition for its duplicate.
+	row.repeatable = func(c Command) bool {
 		inner := c.(*Conditional).Command
 		return (inner.Kind() == KindAppendStream || inner.Kind() == KindAppendRunStream) && Repeatable(inner)
 	}
@@ -139,8 +143,8 @@ func init() {
 	}
 	excluding := &kinds[KindExcluding]
 	excluding.decode, excluding.finishes, excluding.cost = decodeExcluding, row.finishes, row.cost
-	// The first attempt can create the object, so that If-None-Match then refuses the retry. This is safe: the log reports such a
-	// refusal as an unknown outcome.
+	// The first attempt can create the run or stream, so that If-None-Match then refuses the retry. That misleads no caller:
+	// after such a retry, package raftlog reports an unknown outcome instead of the refusal.
 	excluding.repeatable = func(c Command) bool { return Repeatable(c.(*Conditional).Command) }
 }
 

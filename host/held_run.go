@@ -24,7 +24,7 @@ type heldRun struct {
 	input         translation.Input
 	writer        *runWriter
 	marked        <-chan error // gets the result of the early mark; nil: none was sent, or the result was read
-	bringsHistory bool         // its prompt brings the agent the earlier conversation
+	bringsHistory bool         // its prompt includes the earlier conversation; set in turn_prepare.go
 
 	// ctx ends with the handle's context, or earlier if the host learns of a stop before the next renewal does.
 	ctx  context.Context
@@ -64,8 +64,9 @@ func (r *heldRun) markHanded(agentSessionID string) error {
 	return r.writer.flush()
 }
 
-// markedEarly waits for the result of the early mark, and reports whether the mark was written. If so, it has used the writer's
-// first sequence number. So this must be called before any event is added to the writer. Later calls return false.
+// markedEarly consumes the result of the early mark: it waits for it, and reports whether the mark was written. If so, it makes
+// the writer skip its first sequence number, which the mark has used. So this must be called before any event is added to the
+// writer. Later calls return false.
 func (r *heldRun) markedEarly() bool {
 	marked := r.marked
 	if r.marked = nil; marked == nil || <-marked != nil {

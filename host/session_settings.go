@@ -70,8 +70,8 @@ func (r *record) forgetMode() {
 }
 
 // applyReported updates s.openResponse, which has the session's current mode and options, with the settings that the agent reports.
-// It returns a request for the reported mode, and one for each option with a new value. While the session is being restored, it
-// returns none.
+// It returns the changes for the record: a setting for the reported mode, and one for each option with a new value. While the
+// host restores the session in the agent (s.loading is set), it returns none.
 func (s *session) applyReported(reported translation.Settings) []setting {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +101,8 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
 		return nil
 	}
-	// Update the mode that later loads show to clients. The result is not needed, because chosen is stored in any case.
+	// Put the chosen mode into s.openResponse, which clients see when they load the session. applyReported would return it as a
+	// change, but changes begins with chosen anyway.
 	for _, c := range chosen {
 		s.applyReported(translation.Settings{Mode: c.mode()})
 	}
@@ -111,7 +112,8 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	}
 	_, err := h.records.change(h.ctx, s, func(r *record) {
 		for _, c := range changes {
-			// Unsure says that the mode stands only in the text of a reply.
+			// Unsure says that the agent has named the mode only in the text of a reply, which a model can make up. Such a report
+			// has no options. A mode that is not cautious is then not stored, and the stored one may be outdated.
 			if reported.Unsure && !isCautiousMode(c.mode()) {
 				r.forgetMode() // a restarted agent uses its own default
 			} else {

@@ -61,7 +61,9 @@ func reserveAlternationNotes(groups []messageGroup) {
 // depends on its neighbours, so that user and assistant still alternate.
 func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
 	at := slices.IndexFunc(groups, func(g messageGroup) bool { return !g.staysFirst() })
-	if at < 0 { // no message of the conversation has fitted: see [Packing.ForHost]
+	// If no message of the conversation has fitted, the note is a system message after all. The client packages report such a
+	// prompt as an error: see [Packing.ForHost].
+	if at < 0 {
 		return withSystemOmissionNote(groups, omitted)
 	}
 	note := "[" + omissionText(omitted) + "]"
@@ -77,8 +79,9 @@ func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
 	return slices.Insert(groups, at, noteGroup(roleUser, note))
 }
 
-// withSystemOmissionNote puts the omission note first, as a system message. Envelopes use this form. So do the prompts of runs
-// that keep the older rules: see [Packing.OlderRun].
+// withSystemOmissionNote puts the omission note first, as a system message. An envelope, which is a shortened conversation that
+// is not made for the next call of a model, uses this form. So does the prompt of a run that began before the cluster had
+// LevelLifetimes, because all hosts of a run must get the same prompt: see [Packing.OlderRun].
 func withSystemOmissionNote(groups []messageGroup, omitted int) []messageGroup {
 	return append([]messageGroup{noteGroup(roleSystem, omissionText(omitted))}, groups...)
 }

@@ -34,8 +34,8 @@ type committer struct {
 	closeSignals
 	raft       *raft.Raft
 	leadership *leadership
-	lessor     *lessor      // learns of hosts whose commands were rejected because of overload
-	assigner   *assigner    // adds claims to the entries that create runs
+	lessor     *lessor      // renews the lease of a host whose command is rejected because of overload or full disks
+	assigner   *assigner    // gives new runs to waiting hosts, in the entry that creates these runs
 	proposals  *peer.Client // sends groups to the leader
 	state      interface {
 		Roster() *event.Roster
@@ -108,6 +108,7 @@ func (c *committer) nextGroup() *group {
 		if !c.queue.waiting() {
 			continue // the signal was for commands of the last group
 		}
+		// An entry is coming, which also tells the followers about the last commit. So the announcer stops its timer for that.
 		c.announcer.Coming()
 		c.commitDelay.wait(c.queue)
 		if g := c.queue.take(); g != nil {
@@ -116,9 +117,11 @@ func (c *committer) nextGroup() *group {
 	}
 }
 
-// commit proposes the group as one log entry, and another goroutine waits for the result. The leader term may have ended
-// since it was loaded. Then Raft rejects the entry. If this node was elected again in between, Raft accepts the entry
-// before the LeaderStart of the new term. This does no harm, because Apply never lets time go back.
+// commit proposes the group as one log entry, and another goroutine waits for the result.
+//
+// The leader term lt may have ended since it was loaded. Then Raft rejects the entry, unless this node was elected again in
+// between. In that case the entry, with a time from lt, can come before the [event.LeaderStart] that sets the new term's clock.
+// This does no harm, because Apply never lets time go back.
 func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 	count, rejected := c.admissible(g)
 	if count == 0 {
@@ -176,8 +179,8 @@ func (g *group) entry(count int, assignments []*assignment, now event.Time) []by
 // level returns the level that all members support, as far as this node knows. A roster with 0 has the first level, LevelRuns.
 func (c *committer) level() event.Level { return max(c.state.Roster().Level, event.LevelRuns) }
 
-// admissible removes the commands that must not be written now, by setting them to nil in the group. It returns how many are
-// left, without the withdrawn ones, and the error of each removed command by its position.
+// admissible changes the group: it sets the commands that must not be written now to nil. It returns how many commands are
+// left, and the error of each removed one by its position. A command that is nil already was withdrawn by its caller.
 func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 	level := c.level()
 	noSpace, conflict := c.noSpace.Load(), c.splitBrain.err()
@@ -185,14 +188,14 @@ func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 		var err error
 		switch {
 		case command == nil:
-			// The caller has withdrawn the command.
+			// A withdrawn command is neither counted nor rejected.
 			continue
 		case conflict != nil:
-			// This node is a cluster of its own, and has found that a node of its bootstrap list belongs to another one (split brain).
+			// Split brain: this node is a cluster of its own, but a node of its bootstrap list belongs to another one.
 			err = conflict
 		case exceeds(command, level) && !(g.fromPeer[i] && provesLevel(command)):
-			// The command needs a newer level than all members support. The exception is a command whose form shows that the
-			// sending node has applied the newer level a moment before this one.
+			// The command needs a newer level than all members support. The exception (provesLevel) is a compressed append from
+			// another node. That node compresses only after it has applied the newer level, so this one is just a moment behind.
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):
 			// The disks are nearly full. The host of a rejected append is alive, so its lease is renewed.

@@ -11,9 +11,9 @@ import (
 )
 
 // A point-in-time restore is given a time, but a replay needs a Raft index. This file finds that index. It begins at a base (a
+// copy of the state), and reads the log objects (ranges of Raft entries) after it.
 //
 // In these functions, objects downloads from the bucket, and listed has the names of the backup's bases and log objects.
-// copy of the state), and reads the log objects (ranges of Raft entries) after it.
 
 // searchedAtOnce is how many log objects the search for a time downloads together.
 const searchedAtOnce = 64
@@ -75,7 +75,7 @@ func baseAt(ctx context.Context, objects downloads, listed listing, t event.Time
 		switch {
 		case err != nil:
 			return 0, err
-		case info.Index == 0: // it is damaged
+		case info.Index == 0: // baseInfo returns zero for a missing or damaged base. Try the next older one
 		case event.Time(info.LogTime) <= t:
 			return base.index, nil
 		default:

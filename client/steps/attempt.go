@@ -21,8 +21,8 @@ type attempt struct {
 	step  *Step  // what the function writes to
 
 	// The following are set when the function has ended.
-	ended    record // the duration and the tokens, which each kind of final record has
-	messages []span // they are open in the log
+	ended    record // only the duration and the model tokens. The record that ends the attempt is built from it
+	messages []span // the live messages that have a START in the log, but no END yet
 }
 
 // try stores begin, the record that announces an attempt, and runs the function of the step once. It returns the stored record,
@@ -33,6 +33,7 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 	if err := cmp.Or(t.start(begin), t.outer.stopped()); err != nil {
 		return record{}, err
 	}
+	// t.history.begins counts the earlier attempts of all hosts, so this attempt gets the next number.
 	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.key, t.history.begins+1)}
 	// The text of a step that writes a summary must stay out of the conversation.
 	a.step.live.muted = strings.HasPrefix(t.name(), summaryPrefix)
@@ -48,13 +49,17 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 	return r, err
 }
 
-// finish calls the function, and stores how it has ended. The error errExpired from a.call means a timeout.
+// finish calls the function, and stores how it has ended. errExpired has two meanings here. From a.call, it says that this
+// attempt's time is over, and finish stores that as a failure. As the result of finish, it says that nothing could be stored,
+// because the step around this one has timed out.
 func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
 	open := a.outer.execution.openSteps
 	value, err := a.call(ctx, fn)
-	// Report that the function is over, and whether it has failed. This ends the sleeps, inboxes and calls inside the step.
+	// Report that the function is over, and whether it has failed. This ends the waits inside the step: for a time, a message or
+	// a child.
 	open.end(a.inner, err != nil)
-	// fault is set if the function has emitted something that cannot be stored.
+	// messages were streamed live. events were only collected, and are stored if the attempt succeeds. fault is set if the
+	// function has emitted something that cannot be stored.
 	messages, events, fault := a.step.close()
 	a.messages, a.ended = messages, record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds())), Usage: a.step.tokens.list()}
 	if err == errExpired {
@@ -67,8 +72,8 @@ func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
 		r.Interrupted, r.Code = true, event.CodeStepTimeout
 		return a.storeFailure(a.outcome(r), eventsOfSpans(a.messages, span.withdrawal))
 	case err == errExpired:
-		// Any other step that has timed out may try again. failed(isTool) makes an error of the record, and retries(timedOut)
-		// returns the step's retry policy.
+		// Any other step that has timed out may try again. fail gets the timeout as a record and as an error. The false says that
+		// the error's text is not for a tool's result, and the true tells retries that the attempt has timed out.
 		r := a.timedOut(a.ended)
 		return a.fail(ctx, r, a.outcome(r).failed(false), a.step.retries(true))
 	case err != nil:
@@ -112,8 +117,8 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 	return nil, errExpired
 }
 
-// outcome makes r the last record of the step. It adds the interrupts that were raised inside the step, because a new
-// host skips the function.
+// outcome returns r as the last record of the step. In its Notes, it adds the interrupts that were raised inside the step,
+// because a new host skips the function.
 func (a *attempt) outcome(r record) record {
 	r.Step, r.Notes = a.name(), a.inner.allNotes()
 	return r
@@ -136,8 +141,8 @@ func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, 
 		return a.reject(err)
 	}
 	x := a.outer.execution
-	// Record the tool calls that the step has emitted. They are calls of this run, even if an earlier run has used their ids.
-	// x.earlier has the steps of failed runs that have resumed the same interrupt, and x.journal has the history of this run.
+	// Mark the tool calls among the events as made by this run. x.journal has the history of this run. x.earlier has the steps
+	// of failed runs that have resumed the same interrupt. It must not take a new call for one of theirs with the same id.
 	x.earlier.recordCalls(events)
 	x.journal.recordCalls(events)
 	return r, nil
@@ -175,7 +180,7 @@ func (a *attempt) cutOff() {
 	}
 }
 
-// eventsOfSpans returns one event for each span, such as its END.
+// eventsOfSpans returns one event for each span (a message or a tool call), such as its END.
 func eventsOfSpans(spans []span, eventOf func(span) event.Event) []event.Event {
 	var events []event.Event
 	for _, s := range spans {

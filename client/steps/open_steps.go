@@ -39,7 +39,7 @@ type openSteps struct {
 	// unusedResults estimates how many goroutines are busy between two steps. It rises when a step returns, and falls when a
 	// step is called, but not below 0. While it is above 0, the waiter waits longer before it releases the run.
 	unusedResults int
-	lastChange    time.Time // of the last change
+	lastChange    time.Time // when change was last called
 }
 
 func newOpenSteps(w *runWriter) *openSteps {

@@ -38,13 +38,14 @@ func (o *Summarize) check() error {
 	return nil
 }
 
-// storedSummary is the result of a summary's step. A retry finds that of the failed run.
+// storedSummary is the result of a summary's step. It says where the summary's event is. RunID can be another run than this
+// one: a run that retries a failed run takes over its steps, and so its summaries.
 type storedSummary struct {
 	RunID     event.RunID `json:"runId"`
 	MessageID string      `json:"messageId"`
 }
 
-// summaries are those of one run. The node says when one is due, and what it covers.
+// summaries writes the summaries of one run. The node says when one is due, and what it covers.
 type summaries struct {
 	*Summarize
 	x      *execution
@@ -61,7 +62,8 @@ func summarize(ctx context.Context, root *scope) error {
 		return err
 	}
 	s := summaries{Summarize: x.config.Summarize, x: x}
-	// No new summary begins in a run that resumes an interrupt, or once the agent has stored a step of its own.
+	// No new summary begins in a run that resumes an interrupt, or once the agent has stored a step of its own. The summaries that
+	// earlier hosts have begun are still repeated.
 	mayBegin := !x.resumesInterrupt && x.journal.allNamesHavePrefix(summaryPrefix)
 	for n := 1; ; n++ {
 		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), mayRepeat: true}
@@ -115,7 +117,8 @@ func (s *summaries) read(withLimits bool) (branch client.SummarizedBranch, err e
 		// This run has stored a summary, so the conversation ends after that event.
 		run, q.AtSummary = s.newest.RunID, s.newest.MessageID
 	case claimed != nil && claimed.Messages != nil:
-		// A claim has the messages only if no summary is due.
+		// The response to the host's claim has included the conversation. A node sends it only if no summary is due, so no request
+		// is needed.
 		branch.Transcript = client.Transcript{RunID: run, Offset: 1, Messages: claimed.Messages}
 		return branch, nil
 	default:

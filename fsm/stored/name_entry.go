@@ -58,8 +58,7 @@ func (n NameEntry) Gone() event.Refusal { return &event.RunDeleted{Purged: n.Pur
 //
 // Layout: sid, 16 bytes; u8: 0 in use, 1 deleted, 2 purged by retention; DeletedAt varint, only if it is not 0.
 //
-// With a DeletedAt, another key has that time, too: the run's position in its thread. Its value is then: purged flag; tail and
-// that time, u64 each.
+// The deleted run's position in its thread ([Placed]) stores the same DeletedAt. thread_head.go has that layout.
 func encodeName(n NameEntry) []byte {
 	var e Encoder
 	e.Raw(n.SID[:])
@@ -90,7 +89,8 @@ func DecodeName(value []byte) (n NameEntry, err error) {
 // namePurged is stored instead of a name's flag when retention deleted its run.
 const namePurged = 2
 
-// FindName reads what a run's name stands for. The entry is zero if the index proves that the name is not in use.
+// FindName reads what a run's name stands for. index describes which names Badger must have, so it tells an unused name from a
+// lost one. The entry is zero if the name is not in use.
 func FindName(txn *badger.Txn, id event.RunID, index NameIndex) (NameEntry, error) {
 	value, found, err := index.lookUp(txn, NameKey(id))
 	if !found {
@@ -105,7 +105,8 @@ func (o *Overlay) AddRunName(id event.RunID) { o.countRunName(id, +1) }
 // AddThreadName records that a thread gets its first run.
 func (o *Overlay) AddThreadName(id event.ThreadID) { o.countThreadName(FingerprintOf(id), +1) }
 
-// countRunName records that a name comes (+1) or goes (-1).
+// countRunName records that a name comes (+1) or goes (-1). o.nameChanges collects the keys that the [NameIndex] gets or loses
+// after the flush.
 func (o *Overlay) countRunName(id event.RunID, by int) {
 	// For -1, the unsigned addition wraps around and subtracts 1.
 	o.Meta.Names += uint64(by)

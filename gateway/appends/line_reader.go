@@ -17,7 +17,7 @@ type lineReader struct {
 	body io.Reader
 
 	buf      []byte
-	from, to int    // the part of the next line that has arrived
+	from, to int    // buf[from:to] is the part of the next line that has arrived
 	free     func() // returns the memory of a large line to its budget; nil: buf is small
 	skipping error  // the rest of the line is ignored because of this error
 	last     int    // the length of the previous line
@@ -41,8 +41,8 @@ const (
 func (r *lineReader) read(lines []rawLine) ([]rawLine, error) {
 	r.makeRoom()
 	n, err := r.body.Read(r.buf[r.to:])
-	// part has the new bytes that were not scanned yet. It always begins at r.to: after each line, the loop takes the same
-	// number of remaining bytes from there.
+	// part has the new bytes that were not scanned yet, and always begins at r.to. Each round takes one line and its line break
+	// from the start of part, and moves r.to behind them. Bytes without a line break wait for the next read.
 	for part := r.buf[r.to : r.to+n]; len(part) > 0; part = r.buf[r.to:][:len(part)] {
 		end := bytes.IndexByte(part, '\n')
 		if end < 0 {
@@ -86,9 +86,10 @@ func (r *lineReader) makeRoom() {
 	}
 	size := smallBytes
 	if len(have) >= smallBytes {
+		// The extra byte is for the line break of a line with the greatest allowed length.
 		size = min(2*len(have), maxLineBytes+1)
 		// If the last line was longer, allocate its length and a bit more at once. Lines are often alike, and each doubling
-		// is a copy.
+		// is a copy. A last line above the size limit of one append's events is not used as such an estimate.
 		if len(have) <= r.last && r.last <= event.MaxBatchBytes {
 			size = r.last + r.last/16
 		}

@@ -78,7 +78,7 @@ func getManualIndex(c *gin.Context) error {
 	return sendManual(c, ".txt", index)
 }
 
-// manualContentPolicy limit what a page of the manual can load.
+// manualContentPolicy limits what a page of the manual can load.
 const manualContentPolicy = "default-src 'none'; script-src 'self'; img-src 'self'; style-src 'unsafe-inline'; form-action 'self'"
 
 // sendManualPage sends HTML. Pages use files of the web UI, whose addresses must contain the hash of the build, so that browsers

@@ -85,14 +85,16 @@ var zeros [zeroAhead]byte
 
 // WriteAt implements io.WriterAt.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
-	// A large write gets no zeros. That is safe only in a new file: an older one can have the remains of an unfinished write.
+	// The zeros have a second job. After a crash, a file can have the remains of an unfinished write behind the end of the log,
+	// and these must not directly follow a new write. A file that this process has created has no remains. So only there can a
+	// large write go without zeros.
 	if f.created && len(b) >= largeWrite {
 		return f.osFile.WriteAt(b, off)
 	}
 	end := off + int64(len(b))
-	// Write the next zeros when this write reaches the end of the zeroed part. This is also needed if the write ends exactly
-	// there, because the rest of an earlier unfinished write must not follow this one. The second condition skips a write that
-	// begins more than zeroAhead before that end.
+	// Write the next zeros when this write reaches the end of the zeroed part. Because of the remains, that includes a write that
+	// ends exactly there. The second condition holds for each write that continues the previous one, because the zeros reach at
+	// most zeroAhead beyond that. It excludes only a write that goes back to an earlier part of the file.
 	if end >= f.zeroed && off >= f.zeroed-zeroAhead {
 		if n := min(zeroAhead, f.size-end); n > 0 {
 			// The step is the next power of two above the size of this write, and at least minZeroStep.
