@@ -150,6 +150,7 @@ func (s *session) publish(ctx context.Context, d *draft, replaced *fsm.Pack) (er
 		}
 	}
 	if err := s.commit(ctx, cmd); err != nil {
+		// The pack may still be committed. The flag makes [session.awaitProposedPacks] wait until that is decided.
 		s.packOutcomeUnknown.Store(true)
 		return err
 	}

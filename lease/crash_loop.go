@@ -7,8 +7,10 @@ import (
 )
 
 // This file finds the runs that crash their hosts. When a host dies, each of its runs becomes a suspect; see
-// [event.Suspicion]. The leader then gives a host only few suspects at once, so that the next death shows the cause. A run's
-// company is the number of runs that could have caused the death of its host, including the run itself.
+// [event.Suspicion]. The leader then gives a host only few suspects at once, so that the next death shows the cause.
+//
+// A run's "company" is the number of runs that could have caused the death of its host, including the run itself. If a host dies
+// with three suspects, each has the company 3. offer.company is 0 until a death is recorded.
 //
 // A suspect can wait for another one: for its child, for a slot in a limit, or in code that the cluster cannot see. So it
 // keeps other suspects off its host only for a limited time, its probe. If the host is alive after the probe, the suspect has
@@ -20,7 +22,7 @@ import (
 //
 //   - Deaths: the hosts that have died with the run. With one or more, it is a suspect.
 //   - Strikes: the deaths that count against the run, because its company was 1.
-//   - LateDeaths: the deaths with an unknown company. Most came after a probe, and each doubles the next probe.
+//   - LateDeaths: the deaths with an unknown company, mostly because the host died after the probe. Each doubles the next probe.
 //   - AtOnce: how many suspects its host may have, including itself. 0 means any number.
 
 // holders has the runs of each host: those with a live lease, and those that are promised to its claims.
@@ -118,7 +120,8 @@ func (hs holders) recordDeath(id hostID) {
 // suspicion returns what the run's suspicion will be when a claim has got it.
 func (o *offer) suspicion() event.Suspicion {
 	s := o.dispatch.OrZero().Suspicion
-	// The lease has expired, so the next claim records one more death.
+	// The lease has expired, so the next claim records one more death. AfterDeath takes 0, not companyUnknown, for an unknown
+	// company.
 	if o.item.state == event.LeaseStateLapsed {
 		return s.AfterDeath(int(max(0, o.company)))
 	}
@@ -144,6 +147,7 @@ func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 	if o == nil || it.probed || it.state != event.LeaseStateHeld {
 		return
 	}
+	// No probe is shorter than firstProbe, so the comparison with it only saves the call of probeOf.
 	if s := o.suspicionOnHost(); s.Deaths > 0 && now-it.since >= firstProbe && now-it.since >= rr.probeOf(o) {
 		rr.leaveHolder(o.host(), o)
 		it.probed = true
@@ -153,9 +157,9 @@ func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 
 // probeOf returns how long a suspect keeps other suspects off its host.
 //
-// Usually that is firstProbe, doubled for each late death. It differs for a caller whose child is a suspect that waits for a
-// host. A caller dies together with its child, so its probe would double with each death that the child causes. But the caller's
-// probe must only be long enough to tell the two apart.
+// Usually that is firstProbe, doubled for each late death. It differs for a caller, which is a run that has called a child, if
+// that child is a suspect that waits for a host. A caller dies together with its child, so its probe would double with each death
+// that the child causes. But the caller's probe must only be long enough to tell the two apart.
 func (rr *readyRuns) probeOf(o *offer) time.Duration {
 	lateDeaths := o.suspicionOnHost().LateDeaths
 	child := rr.suspects.first(o.thread())
@@ -175,7 +179,8 @@ func (rr *readyRuns) probeOf(o *offer) time.Duration {
 	return firstProbe
 }
 
-// suspectsBelow finds the ready suspects that descend from a caller. The key is the caller's thread.
+// suspectsBelow has the suspects that wait for a host, by the threads of their callers. A grandchild is listed under the thread
+// of its caller, and under that of its caller's caller.
 type suspectsBelow map[event.ThreadID]map[*offer]struct{}
 
 func (below suspectsBelow) add(o *offer) {

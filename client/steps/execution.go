@@ -33,11 +33,11 @@ type execution struct {
 	writer     *runWriter
 	traceSpans *traceSpans  // for tracing
 	journal    *journal     // the step records of earlier hosts. nil until prepare has read them
-	earlier    *earlierRuns // the steps of failed runs that have resumed the same interrupt
+	earlier    *earlierRuns // steps to reuse, from failed runs that resumed the same interrupt
 	probe      probe.Probe  // nil outside a crash test
 	isCheck    bool         // it belongs to [Check], so no step may begin
 
-	// The following are set by prepare.
+	// prepare sets these two fields.
 	createdBy        event.Creator
 	resumesInterrupt bool // the input has a resume
 
@@ -103,8 +103,8 @@ func (x *execution) prepare() error {
 		return err
 	}
 	// Two lists of events are appended. The first withdraws the messages and tool calls that a dead host has left open.
-	// The second has results of approved tools: a failed run that resumed the same interrupt can have finished such a tool,
-	// although this run's conversation lacks the result.
+	// The second is for this case: a user approves a tool, a run finishes the tool and then fails, and this run resumes the same
+	// interrupt again. If this run's conversation lacks the tool's result, the list has it.
 	for _, e := range append(eventsOfSpans(x.journal.open, span.withdrawal), x.earlier.results(x.journal.hasResult)...) {
 		if err := x.writer.append(e); err != nil && !isRejected(err) { // rejected: it is not open, or has a result
 			return err
@@ -148,7 +148,8 @@ func (x *execution) storeIf(check func() error, events []event.Event, records ..
 	events = slices.Clip(events)
 	for _, r := range records {
 		if r.Until != 0 {
-			// With the stamp, the next host can convert the time to its own clock.
+			// Until is the time at which a wait ends or a retry begins, by this host's clock. With the stamp of that clock, the
+			// next host can convert the time to its own.
 			r.Clock = x.clock.stamp
 		}
 		events = append(events, x.withHost(r).event())
@@ -203,7 +204,7 @@ func (x *execution) requireLevel(level event.Level, feature string) (tooOld erro
 	return cmp.Or(err, tooOld)
 }
 
-// toolBegan records that the tool of a call runs. The caller must call the result when the step has ended.
+// toolBegan adds a tool call to x.calls, because its tool runs now. Invoke the returned function when the tool's step has ended.
 func (x *execution) toolBegan(callID string) (ended func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -236,8 +237,8 @@ func (x *execution) closeToolCalls(ctx context.Context) {
 	}
 }
 
-// finish ends the run with RUN_FINISHED, and passes on the value that the agent has returned. notes has the interrupts
-// that the agent has raised. With an interrupt, the run ends as waiting.
+// finish ends the run with RUN_FINISHED, and passes on the value that the agent has returned. A [note] is something that a step
+// adds to the run's final event: an interrupt, metadata, or a count of model tokens. With an interrupt, the run ends as waiting.
 func (x *execution) finish(notes []note) error {
 	end := event.StatusCompleted
 	if slices.ContainsFunc(notes, func(n note) bool { return n.Interrupt != nil }) {

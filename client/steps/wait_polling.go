@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file polls the cluster for what the steps of a run wait for: messages, and the ends of children.
+// This file polls the cluster for what the steps of a run wait for: messages, and the ends of children. A "call" is the request
+// that has created a child, and the cluster knows it by a key.
 
 // watchFor is how long a node may hold one request for messages and calls. A node that hangs delays them by this time.
 const watchFor = 10 * time.Second
@@ -39,6 +40,7 @@ func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 	if awaited.Message {
 		keys = append(slices.Clip(keys), messageKey)
 	}
+	// No wait needs the cluster any more, so end the open request.
 	if len(keys) == 0 {
 		p.cancel()
 	}
@@ -46,7 +48,8 @@ func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 		p.uncoveredSince = time.Time{}
 		return clockCheck
 	}
-	// Wait a moment before a new request. Often the agent soon calls more children, or the host releases the waiting run.
+	// Wait for settleFor, a few milliseconds, before a new request. Often the agent soon calls more children, or the host
+	// releases the waiting run.
 	if p.uncoveredSince.IsZero() {
 		p.uncoveredSince = time.Now()
 	}
@@ -79,7 +82,7 @@ func (p *waitPoller) poll(ctx context.Context, awaited client.Awaited) {
 	arrived, err := x.handle.Await(ctx, awaited, watchFor)
 	switch {
 	case err == nil:
-		// A message counts as having come now.
+		// The response does not say when a message has come. So it counts as having come now, which is clock.after(0).
 		x.openSteps.recordArrivals(arrived, x.clock.after(0))
 	case ctx.Err() != nil:
 	case isTransient(err):

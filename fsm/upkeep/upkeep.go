@@ -49,12 +49,13 @@ type Chores struct {
 	underLoad bool         // the node is under load: the last tick had something to flush
 	labelled  bool         // the index of labels is complete
 	swept     event.Offset // the change feed is trimmed up to this offset
-	idleAt    uint64       // flushed index at which a search found nothing to do
+	idleAt    uint64       // the value of Flushed when no task had work; ^uint64(0) until then
 	until     time.Time    // when a sweep stops starting new logs; zero: no limit
 
-	// The to-do lists:
+	// The to-do lists. A [backlog] is a list in Badger, with one key (a "mark") for each log that needs work.
 	//   - doomed: deleted runs.
-	//   - folds: deleted runs whose records must stay, because forks still read them. Only their threads' checkpoints go.
+	//   - folds: deleted runs whose records must stay, because forks still read them. The sweep removes only the checkpoints
+	//     (stored projections) of their threads.
 	//   - streams: deleted streams.
 	//   - unmerged: ended runs whose segments are not merged yet.
 	//   - forgotten: runs whose ids were forgotten.
@@ -73,7 +74,8 @@ func New(h Host) *Chores {
 // Stop asks the running work to end.
 func (c *Chores) Stop() { c.reclaimer.stop() }
 
-// Owed returns the approximate size of the removed data whose disk space is not free yet.
+// Owed returns the approximate size of the removed data whose disk space is not free yet. If the reclaimer has not yet loaded the
+// work that was left when the node stopped, Owed makes it do so.
 func (c *Chores) Owed() (int64, error) {
 	err := c.reclaimer.resume()
 	return c.reclaimer.removed, err
@@ -109,8 +111,8 @@ const (
 	loadedShare = 10
 )
 
-// Work does maintenance for a part of the time until the next tick. It returns false if all was done before, and nothing was flushed
-// since.
+// Work does maintenance for a part of the time until the next tick. It returns false if it has skipped the tasks, because an
+// earlier call has finished them all and nothing was flushed since.
 func (c *Chores) Work() (worked bool) {
 	share := c.Every / idleShare
 	if c.underLoad {

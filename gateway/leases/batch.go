@@ -135,7 +135,7 @@ func (api *holderAPI) releaseLeases(c *gin.Context) error {
 		return err
 	}
 	holder := event.HolderID(o.Required("holder"))
-	// The takeover takeoverMs is how long the released runs may be without a host before the cluster ends them.
+	// takeoverMs is how long the released runs may be without a host before the cluster ends them.
 	takeoverMs := o.Number("takeoverMs", 0, request.MaxTakeoverMs)
 	if o.Err != nil {
 		return o.Err

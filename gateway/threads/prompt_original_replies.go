@@ -45,13 +45,13 @@ func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export
 	// it, and the summary has replaced some of them.
 	ids, older := export.AnswerIDs(read.Messages), make(map[string]bool)
 	isOlder := func(ofMessage []string) bool { return len(ofMessage) > 0 && read.older[ofMessage[0]] }
-	// A run that began before event.LevelConversations keeps the rules of its time, by which no older message gets its original
-	// reply. Weighed is set for all later runs.
+	// Weighed says that the prompt's run began at event.LevelConversations or later. An earlier run keeps the rule of its time:
+	// no older message gets its original reply.
 	if !read.packing.Weighed {
 		ids = slices.DeleteFunc(ids, isOlder)
 	}
-	// After a summary, runlog adds a short assistant message. For OpenAI's format, the last reply before the summary shows which
-	// fields that message needs.
+	// After a summary, runlog inserts a short assistant message of its own. In OpenAI's format, the last reply before the summary
+	// is the pattern for the fields of that message. So that reply is wanted, too.
 	if read.lastReply != "" && s.query.format == export.FormatOpenAI {
 		ids = append(ids, export.AnswerIDsOf(read.lastReply))
 	}
@@ -75,8 +75,8 @@ func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export
 	}
 	s.bytes.Store(int64(read.bytes))
 	replies, err := s.inRuns(ctx, runs)
-	// Drop the older replies whose signature is no longer valid. From event.LevelConversations on (Weighed), also drop the
-	// replies that came from the cache although this prompt does not need them.
+	// Drop the older replies whose signature is no longer valid. The cache can also return replies that only another prompt has
+	// wanted. These are dropped only for a Weighed run.
 	return slices.DeleteFunc(replies, func(a export.Answer) bool {
 		isOnlyCached := read.packing.Weighed && !s.wanted[a.MessageID]
 		return isOnlyCached || older[a.MessageID] && a.HasSignedThinking()
@@ -174,7 +174,8 @@ func (s *replySearch) inRun(ctx context.Context, run projection.ThreadRun) (all 
 	return all, ctx.Err()
 }
 
-// events returns the events of one append between two offsets.
+// events returns the events at the offsets [from, to), which one append has written. So it stops early if they exceed the size
+// that an append can have.
 func (s *replySearch) events(ctx context.Context, run event.RunID, from, to event.Offset) (events []json.RawMessage, _ error) {
 	for bytes := 0; from < to && bytes <= event.MaxResultBytes+event.MaxBatchBytes; {
 		page, err := s.runs.Records(ctx, run, from, int(min(to-from, pageRecords)), pageBytes)
@@ -191,7 +192,8 @@ func (s *replySearch) events(ctx context.Context, run event.RunID, from, to even
 	return events, nil
 }
 
-// reserve reserves memory for more data. Later records can be in the archive.
+// reserve reserves memory for more data. Remote tells the budget that the request may hold it for long, because later records
+// can be in the archive.
 func (s *replySearch) reserve(ctx context.Context, bytes int) error {
 	return memory.Reserve(ctx, memory.Need{Bytes: s.bytes.Add(int64(bytes)), Remote: true})
 }

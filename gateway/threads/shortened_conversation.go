@@ -27,11 +27,11 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	sel := event.ThreadQuery{Head: r.head(), Limit: 1} // the response lists no runs, so the smallest page is enough
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
 	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
-	// The parameter head names the run with which the conversation ends, and at an offset in that run. A host sends its own run
-	// and a fixed offset. So each host of that run reads the same messages.
+	// The parameter "head" names the run with which the conversation ends. The parameter "at" is an offset in that run. A host
+	// sends its own run and a fixed offset. So each host of that run reads the same messages.
 	at := (*event.Offset)(r.q.Number("at"))
 	if at != nil && sel.Head == "" {
 		r.q.Fail("at", "needs head")
@@ -64,9 +64,12 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	})
 }
 
-// transcriptToPack returns the messages for an envelope. If at is set, they are the branch that ends at this offset of the
-// run head. Each host of that run must get the same envelope, also after an upgrade of the cluster. So for a run that began
-// under older rules for shortening, the function sets packing.OlderRun.
+// transcriptToPack returns the messages for an envelope. If the offset at is given, they are the branch that ends at this offset
+// of the run with the id head.
+//
+// Each host of that run must get the same envelope, also after an upgrade of the cluster. So if the run began before
+// [event.LevelLifetimes], the function sets packing.OlderRun. The envelope then keeps the rules of that time: for example, it
+// can lack the user's newest message.
 func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.RunID, at *event.Offset, packing *projection.Packing) (projection.Fold, error) {
 	if at == nil {
 		return api.history().exported(ctx, t, head)
@@ -76,8 +79,8 @@ func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.
 		return nil, err
 	}
 	roster := api.Threads.Roster()
-	packing.OlderRun = !roster.HadLifetimes(run.StartedAt) // event.LevelLifetimes has changed the rules for shortening
-	// The rules for the order of messages have changed, too. Kind chooses the transcript with the rules for this run.
+	packing.OlderRun = !roster.HadLifetimes(run.StartedAt)
+	// For the same reason, a run can keep an earlier order in which a MESSAGES_SNAPSHOT is merged. Kind chooses that order.
 	branch, _, err := api.Runs.Fold(ctx, head, hosthistory.Kind(roster, &run), at, event.ScopeBranch)
 	return branch, err
 }

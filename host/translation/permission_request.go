@@ -9,9 +9,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file translates the agent's session/request_permission into an AG-UI interrupt, and a decision on that
-// interrupt into the response for the agent. In the exported names, Ask means to raise the interrupt, and Answer is the decision.
+// An agent that speaks the Agent Client Protocol (ACP) sends session/request_permission before it runs a tool. This file
+// translates that request into an AG-UI interrupt, and a decision on the interrupt into the response for the agent.
+//
 // A [Scribe] translates the agent's updates of one run, and knows the tool calls of the turn, which is the work on one prompt.
+// In the exported names, Ask means to raise the interrupt, Answer is the decision, and Told is the decision as a prompt.
 
 // permission has the parts of a session/request_permission that the host reads.
 type permission struct {
@@ -30,7 +32,7 @@ type raisedInterrupt struct {
 	id       string // of the interrupt
 	params   json.RawMessage
 	call     *call           // nil if the permission request names none
-	decision json.RawMessage // only for [Scribe.Recall]: the decision in the input of the run that it reads
+	decision json.RawMessage // from the resuming run's input; only [Scribe.Recall] sets it, when it reads the log
 }
 
 // Announce records the call that a permission request is about. An agent need not have sent an update about it.
@@ -90,7 +92,8 @@ func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
 	return s.lastInterrupt.id, s.lastInterrupt.params
 }
 
-// Answered records that the agent gets this response to its last permission request.
+// Answered changes the call of the last permission request: it marks the call as allowed or rejected. decision is the response
+// that the agent gets. A call that has its result already stays as it is.
 func (s *Scribe) Answered(decision json.RawMessage) {
 	o, ok := chosen(decision, s.lastInterrupt.params)
 	if c := s.lastInterrupt.call; ok && c != nil && c.resultMessageID == "" {
@@ -214,8 +217,8 @@ func decisionText(decision, params json.RawMessage) string {
 	return "cancelled"
 }
 
-// Told returns a decision as a text, for an agent that was restarted after it had asked. It knows only what the
-// permission request says about the call. [Scribe.Continuation] knows the whole turn.
+// Told returns the prompt that tells an agent a decision, if the agent was restarted after its permission request. The prompt
+// describes the call only from that request. [Scribe.Continuation] returns a prompt that describes the whole turn.
 func Told(decision, params json.RawMessage) string {
 	// Let a temporary Scribe see the request, so that it can describe the call. Its events are not needed.
 	s := NewScribe("", 1)

@@ -25,7 +25,7 @@ func (rd *ProjectionReader) FoldBranch(ctx context.Context, id event.RunID, kind
 	return out, err
 }
 
-// foldBranch is FoldBranch. It also reports whether the branch [isCacheable].
+// foldBranch is FoldBranch. It also reports whether the result may be cached: see [isCacheable].
 func (rd *ProjectionReader) foldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, bool, error) {
 	for tries := 0; ; tries++ {
 		out, cacheable, err := rd.foldBranchOnce(ctx, id, kind, at)
@@ -59,8 +59,8 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	return out, isCacheable(all, runs), err
 }
 
-// queuedBefore returns [projection.ThreadFold.Queued]: the number (from 1) of the oldest run that is still queued before head,
-// or 0 if there is none. runs are those of one thread, in order of creation.
+// queuedBefore finds the oldest run that is still queued before head. It returns that run's position in the thread, counted from
+// 1, or 0 if there is none. runs are those of one thread, in order of creation.
 func queuedBefore(runs []*state.RunRead, head event.RunID) uint64 {
 	for _, s := range inTurnOrder(runs) {
 		if s.Run.ID == head {
@@ -119,9 +119,9 @@ func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*sta
 // retry comes directly after the failed run that it continues. For example, A fails while B is queued, and then R retries A.
 // The order is A, R, B, so that B follows the retry.
 //
-// A user can force a retry although the thread has later runs. The retry passes those that did nothing: they are not on its
-// branch. Such a run P stands before the retry, as in A, P, R, so that no later run follows P. inTurnOrder does not change its
-// argument.
+// A user can force a retry although the thread has later runs, if these have ended without any work. They are then "passed", and
+// are not on the retry's branch. For example, A fails, P is cancelled at once, and R retries A. The order is A, P, R, so that no
+// later run follows P. inTurnOrder does not change its argument.
 func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	ordered := make([]*state.RunRead, 0, len(runs))
 	for _, s := range runs {
@@ -142,16 +142,19 @@ func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	return ordered
 }
 
-// indexOfRetry returns the index of a retry among the older runs of its thread. If the failed run is deleted, the retry still
-// comes before the messages that have waited for it. Otherwise the branch of the next turn would lack them.
+// indexOfRetry returns the index at which a retry belongs among the older runs of its thread: directly after the failed run. If
+// that run is deleted, the retry still comes before the runs that have waited for it. Otherwise the branch of the next turn would
+// lack them.
 func indexOfRetry(older []*state.RunRead, retry *stored.Run) int {
 	for i, s := range slices.Backward(older) {
 		if retry.Retries(s.Run) {
 			return i + 1
 		}
 	}
-	// The failed run is deleted. Go back from the newest run, and move before each run that was still open when the retry
-	// began, unless it is a retry itself. Other messages that no host has claimed are stepped over. Any other run ends the search.
+	// The failed run is deleted, so its position must be estimated. Go back from the newest run:
+	//   - A run that was open when the retry began has waited for it, unless it is a retry too. The retry moves before it.
+	//   - Any other run that only has a user's message, and never had a host, decides nothing. The search goes on.
+	//   - Any other run ends the search.
 	at := len(older)
 	for i, s := range slices.Backward(older) {
 		wasOpen := !s.Run.Ended() || s.Run.EndedAt > retry.StartedAt
@@ -176,7 +179,7 @@ func predecessor(runs []*state.RunRead, i int) event.RunID {
 	}
 	// Without a parent, the run follows the nearest earlier run that is in the history.
 	for _, before := range slices.Backward(runs[:i]) {
-		if !before.Run.Dispatch.Unheard() { // the parent of a queued or skipped run has no effect on later runs
+		if !before.Run.Dispatch.Unheard() { // it is neither queued nor skipped
 			return before.Run.ID
 		}
 	}

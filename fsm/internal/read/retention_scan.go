@@ -26,8 +26,10 @@ import (
 //     (MaxAgeMs), or when too many newer runs have ended (MaxRuns).
 //   - EndedByTerm has the runs with their own retention time (their term), sorted by the time at which it is over.
 //
-// A run that is due can still have to stay, for example while its interrupt is pending. The search skips such runs, and
-// continues behind them the next time. Only from time to time does it start from the beginning.
+// A run that is due can still have to stay, for example while its interrupt is pending. A search skips such runs, and the next
+// search continues after them. Only from time to time does a search start from the beginning.
+//
+// One search is a [purgeScan]. [retentionSearch] has the position that one search leaves for the next.
 
 const (
 	// searchAgain is the time after which skipped runs are checked again, because their interrupts may have been
@@ -42,7 +44,7 @@ const (
 )
 
 // retentionSearch stores how far the leader's search for runs to purge has come. The next search can continue there, because a
-// run that ends later normally gets its entry behind that position. For the exception, see [retentionSearch.stepBack].
+// run that ends later normally gets its entry after that position. For the exception, see [retentionSearch.stepBack].
 type retentionSearch struct {
 	state *state.State
 
@@ -55,11 +57,11 @@ type retentionSearch struct {
 	worked    time.Duration   // the time that the searches have taken since then
 	skipped   bool            // these searches have skipped a run that must stay
 	from      [2][]byte       // for each part of the index, the first entry to check
-	passed    uint64          // how many runs that stay are before from[EndedByEnd]
+	passed    uint64          // how many skipped runs are before from[EndedByEnd]; they count for MaxRuns
 
 	// For stepBack.
-	flushed uint64 // the last log entry that the previous search could see
-	since   []byte // the lowest key that flushes after that entry can add to the part EndedByTerm
+	flushed uint64 // the last log entry that Badger had during the previous search
+	since   []byte // runs that are flushed after that entry get this key in EndedByTerm, or a higher one
 }
 
 // begin starts the search from the beginning if its position is outdated: after a restore, after a change of the cluster's
@@ -82,6 +84,7 @@ func (s *retentionSearch) begin(st *stored.Store, retention event.Retention) {
 // due in a month, and a run ends whose own retention time is a minute. The new entry is then before the search's position.
 func (s *retentionSearch) stepBack(txn *badger.Txn) error {
 	since, flushed, err := stored.EndedSince(txn)
+	// If nothing was flushed since the previous search, the index has no new entries.
 	if err != nil || flushed == s.flushed {
 		return err
 	}
@@ -176,7 +179,8 @@ func (p *purgeScan) interruptsOf(id event.ThreadID) (map[stored.Fingerprint]*sto
 	return all, err
 }
 
-// part searches one part of the index, from where the previous search ended.
+// part scans one part of the index, from where the previous search ended. It adds its verdicts to p.due, and moves the position
+// in s.
 func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 	older := uint64(0) // how many runs are in this part of the index before the current entry
 	if part == stored.EndedByEnd {
@@ -201,7 +205,7 @@ func (p *purgeScan) part(txn *badger.Txn, s *retentionSearch, part byte) error {
 		if outcome == entryStays || outcome == entryDue {
 			older++
 		}
-		// The next search begins behind this entry only if no entry so far was due. A due entry must be seen again, because its
+		// The next search begins after this entry only if no entry so far was due. A due entry must be seen again, because its
 		// verdict can be lost. A key with an appended zero byte is the next possible key.
 		if noneDue = noneDue && outcome != entryDue; noneDue {
 			s.from[part] = append(slices.Clone(key), 0)

@@ -10,7 +10,10 @@ import (
 
 // The rules for a run that is written through the Durable Streams protocol: PUT creates or acquires it, and POST appends or
 // closes. Its messages are bare events, or are "framed": each is wrapped in a record with a growing number. In this protocol, a run
-// is "closed" if it has ended. "The active overlay's copy" of a run comes from [writableRun].
+// is "closed" if it has ended.
+//
+// A rule may change only the copy of a run that is in the active overlay, which holds the changes for the next flush.
+// [writableRun] returns that copy. In the calls of leaseChanged and reportLease, true says that the lease's time begins again.
 
 // openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease. position is
 // that of the command in its log entry, and becomes part of a new run's internal id.
@@ -52,6 +55,7 @@ func leaseRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, agai
 	if again || result.Refusal != nil || err != nil || leased == nil {
 		return result, err
 	}
+	// Opened changes the run: it takes the takeover window from the request, and also the framing if the run has no events.
 	leased.Opened(c)
 	runChanged(tx, leased)
 	tx.reportLease(leased, true)
@@ -116,7 +120,7 @@ func addRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, walk *
 		return event.Result{}, err
 	}
 	r.CreateKey = c.Key
-	r.Opened(c)
+	r.Opened(c) // sets the takeover window and the framing
 	if c.Holder != "" {
 		r.CreateEpoch = nextEpoch(tx, r)
 		holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
@@ -157,6 +161,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 		}
 		return refuse(&event.StreamClosed{Tail: r.Tail}), nil
 	}
+	// A run takes no appends while it waits for its thread, a time, a user's message or a child.
 	if refusal := checkWaiting(r); refusal != nil {
 		return refuse(refusal), nil
 	}
@@ -174,8 +179,10 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	return writeMessages(tx, writableRun(tx, r), c, p, walk)
 }
 
-// admitMessages makes the checks of an append that depend on its events. If they pass, it takes the messages that the events name from
-// the inbox. It returns the state of the grammar after the events.
+// admitMessages makes the checks of an append that depend on its events, and returns the state of the grammar after them.
+//
+// If the checks pass, it also changes the state. The run's inbox has users' messages, each as a queued run. If the events say
+// that this run takes such a message, the queued run ends.
 func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
 	walk, refusal, err := checkMessages(tx, r, m)
 	if refusal != nil || err != nil {
@@ -242,7 +249,7 @@ func addMessages(tx *transaction, r *stored.Run, m *event.RunMessages) {
 	}
 }
 
-// writeMessages applies an accepted append or close. r must be the active overlay's copy.
+// writeMessages applies an accepted append or close. r must be the result of [writableRun].
 func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *producerCheck, walk *event.Walk) (event.Result, error) {
 	first := r.Tail
 	addMessages(tx, r, &c.Messages)

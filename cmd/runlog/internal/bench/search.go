@@ -256,9 +256,10 @@ func (c *searchCmd) measureReads(ctx context.Context, cl *client.Client, leader 
 		into *firstAndRest
 		read func() error
 	}{
-		// benchPrefix is a random word that no run has. The word from uniqueWords occurs in exactly one run.
+		// The two lists.
 		{&p.RunList, list("/v1/runs")},
 		{&p.ThreadList, list("/v1/threads")},
+		// benchPrefix is a random word that no run has. The word from uniqueWords occurs in exactly one run.
 		{&p.Search, func() error { return c.search(ctx, cl, benchPrefix(), 0) }},
 		{&p.RareSearch, func() error { return c.search(ctx, cl, uniqueWords(c.Runs / 2)[0], 1) }},
 		{&p.Stats, func() error { return countAll(ctx, cl) }},
