@@ -152,7 +152,7 @@ func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.readyRu
 
 // Reserve chooses a waiting claim for a run that is about to be created, or returns nil. The claim gets no picks until
 // [Claims.Settle]. keysChanged is the log index of the last change of an access key. A claim whose credential was checked before
-// that index is not chosen, because its key can be revoked by now. Neither is a claim whose field Checked is 0.
+// that index is not chosen, because its key can be revoked by now. A claim with Checked 0 gets only picks, and is never chosen.
 //
 // The new run overtakes no older one, because a claim waits only while it can take none of the ready runs. Reserve returns
 // nil for an agent with a concurrency limit, because only picks count in the agent's slots at once.

@@ -10,7 +10,10 @@ import (
 
 // This file has the leader's table of leases. It uses these terms:
 //
-//   - The (takeover) window is how long a run can be without a live lease before the cluster ends it.
+//   - The (takeover) window is how long a run can be without a live lease before the cluster ends it. A window is paused
+//     while the run has a good reason to wait, for example because its host is alive but busy.
+//   - The Lessor has its own clock. It counts only time in which the leader could have received renewals, so that no lease
+//     expires because of an outage of the cluster.
 //   - A verdict is a command that the leader proposes when a time is over, for example to let a lease expire.
 //   - A view ([event.LeaseView]) is what the state machine reports about a run or lock. It is Judged if it can need a verdict.
 //   - An item is the Lessor's entry for such a run or lock.
@@ -71,6 +74,7 @@ func (l *Lessor) Restart(views []event.LeaseView) {
 		it := newItem(v, l.start(), minTimeAfterElection)
 		l.items[it.name] = it
 		l.offer(it, v, 0) // 0: its host is not known to have died
+		// If the run was given back, the other hosts get this much time to find the new leader before it can fail.
 		l.watchGivenBack(it.offer, max(ms(it.leaseMs), minTimeAfterElection))
 		l.schedule(it)
 	}
@@ -84,6 +88,8 @@ func (l *Lessor) Advance(elapsed time.Duration, sound bool) {
 	if sound && elapsed > 0 {
 		l.now += elapsed
 	}
+	// Resume the windows whose pauses have ended, and free the picked runs that their claims have not acquired in time. Find the
+	// agents that may exceed their concurrency to end a deadlock. Then give the ready runs to the waiting claims.
 	l.windowPauses.expire(l.now, l.schedule)
 	l.claims.expire(l.now)
 	l.readyRuns.breakDeadlock()
@@ -125,9 +131,10 @@ func (l *Lessor) change(v *event.LeaseView) {
 	case !v.Judged():
 		return
 	case it == nil:
-		it = newItem(v, l.start(), 0)
+		it = newItem(v, l.start(), 0) // 0: no minimum time, which only a change of leader needs
 		l.items[n] = it
 		l.claims.recordHost(it, v, nil)
+		// The zeros: no host of the run is known to have died, and a run that was given back gets no grace period.
 		l.offer(it, v, 0)
 		l.watchGivenBack(it.offer, 0)
 	// The usual case, such as an append: nothing has changed that matters to claims.
@@ -231,7 +238,8 @@ func (l *Lessor) RemainingLock(lock event.LockName) (time.Duration, bool) {
 // that have it. A verdict is not returned again before Answered is called for it.
 func (l *Lessor) Due(limit int) []event.Command { return l.due(limit, l.now) }
 
-// DueAnyway is like Due, but returns only verdicts that need no counted time: cancels of runs without a holder.
+// DueAnyway is like Due, but returns only verdicts that need no counted time: cancels of runs without a holder. These have the
+// deadline 0.
 func (l *Lessor) DueAnyway(limit int) []event.Command { return l.due(limit, 0) }
 
 // due returns verdicts whose time is not after now.
@@ -277,6 +285,7 @@ func (l *Lessor) Answered(verdict event.Command, again time.Duration) {
 		return
 	}
 	it.pending = false
+	// leaseItem.change sets it.changed if a new view arrives while the verdict is pending.
 	if !it.changed {
 		it.notBefore = l.now + again
 	}

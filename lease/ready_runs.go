@@ -11,16 +11,20 @@ import (
 // trees, in the order in which claims get them (tenant_queues.go).
 //
 // A slot is a unit of concurrency. An agent can have a maximum number of slots, and so can a limit, which is a key that several
-// runs share. A suspect is a run whose host has died, and that may have caused the crash (crash_loop.go).
+// runs share. A run with a limit either has a slot in it (hasSlot), must get one before it gets a host (needsSlot), or has
+// yielded its slot for a wait. The slots of an agent are counted separately: recount sets the [places.State] with which a run
+// counts there. "Place" is an older word for a slot.
+//
+// A suspect is a run whose host has died, and that may have caused the crash (crash_loop.go).
 
 // offer is a run that claims can get, now or after its present host.
 type offer struct {
-	node // its name is the run's thread
+	node // the run's entry in a tree. Its name is the run's thread
 	// item has the state and the deadlines of the run's lease.
 	item *leaseItem
 	// dispatch has what decides which host gets the run, and when, such as its agent and its limit.
 	dispatch *event.Dispatch
-	since    event.Time
+	since    event.Time  // the time of the run's last change
 	lease    *leaseOwner // while its lease is held or has expired
 
 	enqueued bool // it is in a tree
@@ -52,6 +56,7 @@ func (o *offer) claimable() bool {
 // readyRuns knows which runs are ready, and which hosts have runs. It is only in the leader's memory. It is computed from what
 // the state machine reports about runs ([event.LeaseView]), the settings of agents, and the claims.
 type readyRuns struct {
+	// agents has the settings of agents, and the slots that each one uses.
 	agents
 	byAgent      map[event.AgentName]*tenantQueues
 	turns        turns // when each tenant last got a run
@@ -82,6 +87,7 @@ func (rr *readyRuns) add(o *offer) {
 		rr.byKey[o.lease.key] = append(rr.byKey[o.lease.key], o)
 	}
 	if o.item.state == event.LeaseStateHeld {
+		// The host remembers which of its runs are suspects, so that claims can keep suspects apart.
 		rr.holders.add(o.host(), o, o.suspicionOnHost())
 		rr.recount(o, places.OnHost)
 	}
@@ -135,6 +141,8 @@ func (rr *readyRuns) enqueue(o *offer) {
 		return
 	}
 	rr.addToTenant(o.agent(), &o.node)
+	// The run has kept the slot in its limit, for example after its lease has expired. slotHolders lists such runs, because
+	// they may exceed their agent's concurrency to end a deadlock (breakDeadlock).
 	if o.hasSlot() {
 		rr.byAgent[o.agent()].slotHolders[o] = struct{}{}
 	}

@@ -244,6 +244,7 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 		err = m.await(ctx, m.raft.AddVoter(id, addr, index, 0))
 	default:
 		// The node is new, or has moved and has no vote. First remove the mark which says that this node has always been alone.
+		// With that mark, a repair would not copy the state of other nodes.
 		if err := datadir.SetAlone(m.dir, false); err != nil {
 			return err
 		}

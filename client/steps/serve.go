@@ -120,7 +120,7 @@ const (
 	// claimWait is how long a node may hold one claim. A node that hangs delays the host by this time.
 	claimWait = 5 * time.Second
 	// fullAfter is how long a host is without a free slot before it tells the cluster that it is alive. A short run then
-	// costs no further request.
+	// costs no further request. It is also the pause between the repetitions in claimUntil.
 	fullAfter = 100 * time.Millisecond
 	// emptyPause is the least time from the start of a claim without a run to the next claim.
 	emptyPause = 20 * time.Millisecond
@@ -278,7 +278,7 @@ func (s *serving) leave() {
 	_, _ = s.client.Claim(ctx, claim) // after an error, the wake comes a lease later
 }
 
-// release gives back runs on which the host has not begun to work.
+// release releases the leases of runs on which the host has not begun to work.
 func (s *serving) release(runs []client.ClaimedRun) {
 	for _, run := range runs {
 		s.goroutines.Go(func() {

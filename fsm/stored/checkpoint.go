@@ -17,8 +17,8 @@ import (
 // number of parts. A checkpoint that cannot be read is ignored: the projection is computed from the events again.
 //
 // Layout: zstd, in parts of 256 KiB, each with the number of parts (u16) in front. The kinds are 1 transcript, 2 tools, 3 state,
-// 4 outline, 5 the transcript by the rules of cluster level 15, 100 the run. The key of a checkpoint over several runs has the
-// sid ([StreamID]) of the last run, and a lineage: the first 8 bytes of SHA-256 over the sids before it.
+// 4 outline, 5 the transcript with the MESSAGES_SNAPSHOT order of level 15, 100 the run. The key of a checkpoint over
+// several runs has the sid ([StreamID]) of the last run, and a lineage: the first 8 bytes of SHA-256 over the sids before it.
 //
 // The node writes a checkpoint after each Config.CheckpointBytes of records. If the projection's state is larger than
 // that, it waits for at least as many bytes of records as the state has. So the checkpoints of a run take no more space

@@ -63,7 +63,7 @@ type stream struct {
 
 	mu           sync.Mutex
 	room         sync.Cond // signalled when the limits may allow to read further
-	lines, bytes int       // the number and the weight of the lines that have no response yet
+	lines, bytes int       // the number and the size (see line.weight) of the lines without a response
 	queues       map[event.RunID]*runQueue
 	out, spare   []byte // responses that were not written yet; memory for the next ones
 	writing      bool   // a goroutine is writing responses
@@ -388,7 +388,7 @@ func (s *stream) reject(l *line, err error) {
 	s.flush()
 }
 
-// problem appends the response to a line that failed.
+// problem appends to dst the response to a line that failed. It also counts the problem, and logs an internal error.
 func (s *stream) problem(dst []byte, l *line, err error) []byte {
 	p := response.ProblemOf(createhint.HowToCreate(err, createhint.CreateRun))
 	if p.Code == response.CodeInternal && s.ctx.Err() == nil {

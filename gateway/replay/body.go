@@ -104,13 +104,17 @@ type eventStream struct {
 	quoted  bool // inside a string
 	escaped bool // directly after a backslash in a string
 
-	// The state between events. begun: the first event or the "[" of the array has come. array: the body is an array. after: an
-	// element of the array has ended, and no comma has followed yet. over: the array's "]" has come.
+	// The state between events:
+	//   - begun: the first event or the "[" of the array has come.
+	//   - array: the body is an array.
+	//   - needsComma: an element of the array has ended, and no comma has followed yet.
+	//   - arrayClosed: the array's "]" has come.
 	begun, array, needsComma, arrayClosed bool
 	mark                                  int // how many bytes of a byte-order mark were skipped
 }
 
-// piece reads at least one event, and all others that it can read without waiting.
+// piece consumes the next events of the body. It waits for the first one, and adds those that are in the buffer already, until
+// they fill one append (event.MaxBatchEvents or batchBytes).
 func (s *eventStream) piece() piece {
 	var p piece
 	for size := 0; len(p.events) < event.MaxBatchEvents && size < batchBytes; {

@@ -23,7 +23,10 @@ import (
 //   - If something cannot be undone, the retry is refused. For example, an approved tool never runs again, because its call is
 //     in an earlier run.
 //   - If the retry could repeat an effect, the user must force it. That is so if another step has succeeded, or if a tool or a
-//     step that must not repeat has begun. Client packages up to level 12 do not store that a step must not repeat, so there
+//     step that must not repeat has begun.
+//
+// The last rule has a gap. Client packages up to level 12 do not store that a step must not repeat. If one has only begun,
+// the retry needs no force.
 //     such a step needs no force if it has only begun.
 
 // Cut describes what lies after the cut.
@@ -33,6 +36,7 @@ type Cut struct {
 	// LaterStep is the first of them that needs force, or "".
 	LaterStep string
 
+	// leftover has the ids of the messages and tool calls that the retry removes from the transcript.
 	leftover event.Leftover
 }
 
@@ -64,6 +68,7 @@ func (history *chainHistory) rewindToCut(resumes bool) error {
 	if step, stays := history.irreversibleAfter(at, resumes); stays {
 		return &event.NotRetryable{Reason: event.RetryCannotUndo, Step: step}
 	}
+	// history.plan is for a normal retry, which undoes failures. A cut drops records instead, so the plan becomes empty.
 	history.cut, history.plan = describeCut(from, records[at:]), undoPlan{}
 	history.cut.leftover = event.Leftover{Messages: history.withdrawMessages(at), Calls: history.withdrawCalls(at)}
 	history.records = history.timeline.rewind(at)
@@ -101,6 +106,7 @@ func (history *chainHistory) irreversibleAfter(at int, resumes bool) (step strin
 			return toolPrefix + id, true
 		}
 	}
+	// Last, check the inbox. takenAt is the position at which a run has last taken a message from it.
 	return "", history.timeline.takenAt > at
 }
 
@@ -115,8 +121,11 @@ func describeCut(from string, after []*retryRecord) (cut Cut) {
 			listed[rec.name] = true
 			cut.Steps = append(cut.Steps, rec.name)
 		}
-		// A record may stand for an effect if another tool has begun, if its step must not repeat, or if its step has ended as
-		// interrupted. Apart from these, only a success outside the chosen step and its inner steps needs force.
+		// A record needs force if it may stand for an effect (isEffect):
+		//   - A tool other than the chosen step has begun.
+		//   - The record's step must not repeat.
+		//   - The record's step has ended as interrupted.
+		// A success needs force, too, unless it is that of the chosen step or of a step inside it.
 		isEffect := rec.begins() && isToolStep(rec.name) && rec.name != from || rec.mustNotRepeat || rec.kind == interruption
 		isOutside := !strings.HasPrefix(rec.name+"/", from+"/")
 		if cut.LaterStep == "" && (isEffect || isOutside && rec.kind == success) {
@@ -145,8 +154,9 @@ func (history *chainHistory) withdrawCalls(at int) (ids []string) {
 			if isOpen := history.openCalls[id] && i == len(uses)-1; isOpen || use.madeAt > at {
 				ids = append(ids, id)
 				history.timeline.withdraw(id)
-				// The id now refers to its previous call, if there is one. That call has a result, and its madeAt is 0 if it
-				// was made before the chain.
+				// The timeline has all calls with an id, but history.calls and history.results describe only the newest: whether
+				// the chain has made it, and whether it has a result. That is now the previous call, if there is one. It has a
+				// result, and its madeAt is 0 if it was made before the chain.
 				history.calls[id] = i > 0 && uses[i-1].madeAt > 0
 				history.results[id] = i > 0
 			}

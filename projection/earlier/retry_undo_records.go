@@ -14,8 +14,10 @@ import (
 // take another path.
 //
 // A "position" is a record's place among the records of the failed runs. [never] comes after all of them, and stands for "no
-// failure". A "wait" is a sleep or a timeout. note.ByCause is false only for a retry that an older version has created, which
-// keeps that version's rules.
+// failure". A "wait" is a sleep or a timeout.
+//
+// note.ByCause is false only for a retry from before [event.LevelEndings]. Such a retry differs here in two ways: no wait starts
+// again, and a step that has finished, or has a finished step inside, never becomes optional.
 
 // undoPlan marks the records of failed runs as undone or optional.
 type undoPlan struct {
@@ -53,6 +55,7 @@ func (u *undoPlan) undoStep(step *stepCall, isCause bool, earliestFailure int) {
 	for _, rec := range step.failures {
 		rec.undone = true
 	}
+	// If this step's failure has ended the outer function, find the inner steps whose failures have made this step throw.
 	var innerCauses []*stepCall
 	if isCause {
 		innerCauses = step.inner.causes(step.thrown())
@@ -64,8 +67,8 @@ func (u *undoPlan) undoStep(step *stepCall, isCause bool, earliestFailure int) {
 	}
 }
 
-// becomesOptional reports whether a step was called after the first undone failure. Without ByCause, a step that has finished, or has
-// a finished step inside, is never optional.
+// becomesOptional reports whether the agent need not call a step again. That is so if the step has a begin record (begun), and
+// was called after the first undone failure. Without ByCause, it must also have finished nothing.
 func (u *undoPlan) becomesOptional(step *stepCall, firstFailure moment) bool {
 	return step.begun && (u.note.ByCause || !step.hasFinishedStep) && step.called.after(firstFailure)
 }
@@ -97,6 +100,7 @@ func (c *stepCall) markOptional() {
 // restartWait undoes the records of a wait, so that its time starts again. But if the wait has got a value, such as a message,
 // before its time was over, that result stays.
 func (c *stepCall) restartWait() {
+	// c.records also has the records of inner steps. These have other names, and stay.
 	for _, rec := range c.records {
 		hasValue := rec.kind == success && !rec.hasEmptyValue
 		if rec.name == c.name && !hasValue {

@@ -13,7 +13,10 @@ import (
 // A [moment] is a point in the function's history. It has a position among the run's step records, and the number of outcomes
 // that the function had got by then (results).
 //
-// ByCause and ByCancel in the retry's note switch on newer rules. Retries that older versions have created lack them.
+// Two flags in the retry's note matter here. Retries that older versions have created lack them:
+//
+//   - With ByCause, a step that was called after the function had thrown never counts in lastFinishedCall.
+//   - With ByCancel, a call or a cancel directly after an outcome shows that the function has reacted to it (hasReactedTo).
 
 // scopeProgress is what the function of a scope has done after the ends of its steps.
 type scopeProgress struct {
@@ -30,7 +33,8 @@ type scopeProgress struct {
 	// The end of the first timeout among the steps that began together. Steps began together if the function had got the same
 	// number of outcomes at their calls. That number is the key.
 	firstTimeouts map[int]moment
-	// The sorted positions of the timeouts after which a call came directly.
+	// The sorted positions of the timeouts after which a call came directly. The function may have stopped waiting for a step
+	// that was still open at such a position.
 	timeoutsBeforeCalls []int
 }
 
@@ -45,8 +49,8 @@ func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgre
 		if step.hasFinishedStep && !p.isCalledAfterFailure(step) {
 			p.lastFinishedCall = p.lastFinishedCall.orLater(step.called)
 		}
-		// Two kinds of calls show no progress: those that an earlier retry has made optional, so that the program need not repeat
-		// them, and those after the function had thrown.
+		// Two kinds of calls show no progress. An earlier retry has made the call optional (not isRequired), so the program need
+		// not repeat it. Or the function had thrown already (afterThrow).
 		if step.isRequired && !step.afterThrow {
 			p.lastCall = p.lastCall.orLater(step.called)
 			p.followedByCall[s.outcomeBefore(step.called)] = true
@@ -54,6 +58,8 @@ func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgre
 		if step.isElapsedWait() {
 			p.addTimeout(step)
 		}
+		// lostTo is the winner of the step's race. cancelledAfter is the step with the last outcome before this one's cancel.
+		// Both can be nil, which only adds the key nil.
 		p.followedByCancel[step.lostTo] = true
 		p.followedByCancel[step.cancelledAfter] = true
 	}

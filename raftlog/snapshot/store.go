@@ -77,7 +77,7 @@ func Open(dir string, logger *slog.Logger) (*Store, error) {
 		s.latest.Store(metas[0].Index)
 	}
 	for _, m := range metas {
-		// There was a crash after the snapshot became a marker and before its data were removed.
+		// Restored is not 0 if the marker was once a received snapshot. A crash can have come before its data were removed.
 		if m.Kind == Marker && m.Restored != 0 {
 			if err := os.RemoveAll(filepath.Join(dir, m.ID(), "state")); err != nil {
 				return nil, err

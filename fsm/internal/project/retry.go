@@ -19,7 +19,8 @@ import (
 //   - A call is how a step creates a child run. The id of the child's thread follows from the key of the step.
 //   - A cleanup is a deferred child that starts because its caller did not succeed. It can undo what the steps have done.
 //   - The thread has moved on if another turn has begun after the failed run.
-//   - A forced retry overrides some refusals. It can also pass (bypass) later runs that have done nothing.
+//   - A forced retry overrides some refusals. With note.MayPass, it can also "pass" later runs of the thread that have done
+//     nothing: they then do not count as another turn. after.Passed lists them.
 
 // RetryReader reads what failed runs have left for their retries. It can be called from any goroutine.
 type RetryReader struct {
@@ -83,7 +84,8 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 			calls, err = rd.callsOf(log, chain[0], causes)
 		}
 		if err == nil {
-			// Find the failed children of the steps without an outcome (Doubts.Open), and of the steps that run again or go on.
+			// Find the failed children of two lists of steps. Doubts.Open has steps that the retry leaves without an outcome,
+			// although it can only guess that this is right. Continued has the steps that run again or go on.
 			children, err = rd.failedCalls(log, chain[0], slices.Concat(plan.Doubts.Open, plan.Continued))
 		}
 		return err
@@ -123,12 +125,12 @@ func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id ev
 		}
 	}
 	rerunSteps := event.FirstSteps(cut.Steps) // a refusal names the first few of them
+	// Force overrides both refusals. The first says that a cleanup may have undone what the kept steps have done. The second
+	// says that cut.LaterStep, a step after the cut, could repeat an effect.
 	switch {
 	case note.Forced:
-	// A cleanup may have undone what the kept steps have done.
 	case cleaned:
 		return plan, &event.NotRetryable{Reason: event.RetryCleanedUp, Again: rerunSteps}
-	// One of the steps after the cut may run again only with force.
 	case cut.LaterStep != "":
 		return plan, &event.NotRetryable{Reason: event.RetryLaterStep, Step: cut.LaterStep, Again: rerunSteps}
 	}
@@ -232,6 +234,8 @@ func findBlockingCall(s *state.State, thread event.ThreadID) (blockingCall, erro
 	}
 	call := blockingCall{child: event.RunID(thread), isFinal: ended && (r == nil || !r.Failed())}
 	if r != nil {
+		// The child has failed, and that has made cleanups ready. Or it is still open but has timed out, so it will fail and
+		// do the same.
 		hasCleanups := r.Failed() && r.Dispatch.Cleanups > 0
 		willCleanUp := !r.Ended() && r.Dispatch.TimedOut() && s.OpenRuns.CleansUpAfterFailure(r.ID)
 		call.child, call.cleansUp = r.ID, hasCleanups || willCleanUp

@@ -95,6 +95,7 @@ func (l *lister) listByIDs(s *state.State, among map[event.RunID]event.Epoch) er
 func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) error {
 	return s.Lookup(func() error {
 		overlays := s.Overlays()
+		// The overlays are sorted newest first. Go backwards, so that a newer change replaces an older one.
 		for i := len(overlays) - 1; i >= 0; i-- {
 			for sid, r := range overlays[i].Runs {
 				// A run that is deleted or does not match stays nil. That hides its older head in Badger.
@@ -122,7 +123,7 @@ func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) er
 // choose selects the smallest list that contains all runs that the query can match.
 func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.RunQuery) {
 	switch {
-	case l.listed:
+	case l.listed: // the candidates are known already
 	case q.ThreadID != "":
 		fp := stored.FingerprintOf(q.ThreadID)
 		l.index = append([]byte{stored.KeyThread}, fp[:]...)

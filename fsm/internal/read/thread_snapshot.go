@@ -25,13 +25,13 @@ type ThreadSnapshot struct {
 	fp         stored.Fingerprint
 	head       stored.ThreadHead
 	runs       map[stored.StreamID]*stored.Run        // copies; nil if deleted
-	chunks     map[stored.StreamID]state.MemoryChunks // of those runs
+	chunks     map[stored.StreamID]state.MemoryChunks // the records of those runs that are in memory
 	positions  map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	open       []*stored.OpenRun // in order of creation
 	queued     []stored.StreamID // those of them that wait for the thread
-	timeOfDay  event.Time
-	flushed    uint64 // the index of the last entry that the view has
+	timeOfDay  event.Time        // the time of the snapshot, which decides whether an interrupt has expired
+	flushed    uint64            // the index of the last entry that the view has
 	archive    state.ArchiveAccess
 	wanted     *wantedEvents // events that are read after the view is closed
 	*stored.View
@@ -117,7 +117,7 @@ func (t *ThreadSnapshot) run(s stored.StreamID) (*stored.Run, error) {
 	return stored.HeadRun(t.Txn, s)
 }
 
-// cursor returns the thread's current position. This is the tail of the first open run, because all later events come
+// cursor returns the thread's current cursor. This is the tail of the first open run, because all later events come
 // after the end of this run. If no run is open, it is the end of the last run that was not skipped. So a
 // reader of the thread's events reaches the cursor. A skipped run has ended before its turn, for example by a cancel.
 //

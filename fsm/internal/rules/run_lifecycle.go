@@ -27,9 +27,9 @@ func createRun(tx *transaction, position int, c *event.CreateRun) (event.Result,
 		return event.Result{}, err
 	case r.Thread != c.Thread:
 		v := r.View()
-		v.Open = nil
+		v.Open = nil // the refusal shows the run without its open messages and calls
 		return refuse(&event.RunExists{Run: v}), nil
-	// A retry of the request that has created the run, with the same idempotency key. It gets the same result.
+	// The request that has created the run is repeated, with the same idempotency key. It gets the same result.
 	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
 		result := repeatedResult(r, r.CreateEpoch)
 		result.Created = result.Refusal == nil
@@ -82,6 +82,8 @@ func createNewRun(tx *transaction, position int, c *event.CreateRun, retried *st
 func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retried *stored.Run) (_ event.Result, err error) {
 	r := newRun(tx, position, c.Run, c.Thread, c.Parent, c.Grammar != event.GrammarLenient)
 	r.SetOrigin(c.Sender, retried)
+	// If the command has a RUN_STARTED, check it before anything changes. walk is the state of the run's grammar after that
+	// event, and stays nil without one.
 	var events []event.Event
 	var walk *event.Walk
 	if c.Started != nil {
@@ -96,6 +98,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 		return event.Result{}, err
 	}
 	planEnding(tx, r, c, retried)
+	// A child gets the queue options of its caller, such as the priority.
 	if caller != nil {
 		inheritJob(tx, r, caller)
 	}
@@ -110,6 +113,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 		holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
 	}
 	setMetadata(tx, r, c.Metadata)
+	// Append the checked RUN_STARTED at offset 0, and update the run from it. "Bare" means sent without a record around it.
 	if walk != nil {
 		addBareEvent(tx, r, c.Started.Raw)
 		if err := concludeEvents(tx, r, 0, events, walk); err != nil {
@@ -182,8 +186,8 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	case protects:
 		return refuse(&event.RunActive{ActiveRunID: tx.state.OpenRuns.InThread(r.Thread)[0].ID}), nil
 	}
-	// cancelInterruptsAndDropRun deletes the run. Its records can be the only proof that an approved tool has run, so cancelInterruptsAndDropRun first cancels
-	// those interrupts. false: a user deletes the run, and not the end of its retention time (a purge).
+	// The run's records can be the only proof that an approved tool has run. So the interrupts with those approvals are cancelled
+	// before the run goes. false: a user deletes the run. It is no purge at the end of its retention time.
 	return cancelInterruptsAndDropRun(tx, r, false)
 }
 
@@ -203,7 +207,7 @@ func deleteThread(tx *transaction, c *event.DeleteThread) (event.Result, error) 
 	for _, sid := range slices.Backward(runs) {
 		r, err := tx.state.RunOf(sid)
 		if err == nil {
-			err = dropRun(tx, r, false)
+			err = dropRun(tx, r, false) // false: no purge, as in deleteRun
 		}
 		if err != nil && !errors.Is(err, event.ErrRunDeleted) {
 			return event.Result{}, err
