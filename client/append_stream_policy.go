@@ -44,7 +44,7 @@ type appendStreams struct {
 	usable   atomic.Pointer[appendStream]
 
 	mu               sync.Mutex
-	opening          bool
+	opening          bool // run is in progress: a stream is being opened, or is open
 	notBefore        time.Time
 	singleAppendTime time.Duration // the latency of the last single append, or of the quickest one while opening is set
 }

@@ -125,7 +125,7 @@ func (ps *proxyResponseStreak) final(s *servers, err error, maybeApplied bool, s
 	if ps.count++; ps.count == 1 {
 		ps.since, ps.maybeApplied = time.Now(), maybeApplied
 	}
-	// s.retry is the time for all attempts of a call. If it is short, decide after two thirds of it, before it runs out.
+	// s.retryFor is the time for all attempts of a call. If it is short, decide after two thirds of it, before it runs out.
 	wrongAddress := !s.reached.Load() && time.Since(ps.since) >= min(wrongAddressAfter, s.retryFor*2/3)
 	return ps.count >= len(s.all) && (isOverLimit(p, size) || wrongAddress)
 }

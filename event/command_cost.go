@@ -72,7 +72,8 @@ func creationCost(_ int, decode func() Command) int {
 	switch c, _ := decode().(CreateRun); {
 	case c.Interrupt:
 		return MaxClosingAtOnce + MaxQueuedRuns*costFixed
-	case len(c.Deferred) > 0: // it needs an entry of its own, so that runs are created in the order of their stream ids
+	case len(c.Deferred) > 0: // a retry that also creates copies of its parent's deferred children
+		// It needs an entry of its own, so that runs are created in the order of their stream ids.
 		return MaxEntryCost
 	case c.Retry: // it copies the metadata
 		return MaxMetadataBytes + costFixed

@@ -207,8 +207,8 @@ func (m *Machine) AfterLease(f func(term uint64, changed []event.LeaseView)) { m
 // on this node changes nothing.
 func (m *Machine) Clock() event.Clock { return m.state.Clock() }
 
-// UpdateIndex adds ended runs to the search index. It is only for a machine without Config.IndexEvery, and only one call
-// can run at a time.
+// UpdateIndex adds ended runs to the search index. It is only for a machine whose Config.IndexEvery is 0, which does not do so
+// by itself. Only one call can run at a time.
 func (m *Machine) UpdateIndex(ctx context.Context) error {
 	return m.state.StopIfDamaged(m.indexer.Round(ctx))
 }

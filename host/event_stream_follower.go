@@ -23,10 +23,10 @@ type replay struct {
 	sent             chan struct{}      // closed when the stream has sent everything
 }
 
-// follower reads one session for one stream.
+// follower reads one session for one stream. It passes each message, with the client's position after it, to deliveries.
 type follower struct {
 	h          *Host
-	connection string
+	connection string // the id of the client's connection, by which its own prompts are recognised
 	session    event.ThreadID
 	deliveries chan<- delivery
 	ctx        context.Context
@@ -45,8 +45,8 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	reader := translation.NewReader(string(f.session), f.connection, request)
 	f.read(from, func(record event.ThreadRecord) bool {
 		message := reader.Message(record.Raw)
-		// The message is the response to a stopped prompt. Close the turn's pending interrupts before it is sent, so that a client that
-		// has this response finds none.
+		// The message is the response to a stopped prompt. Close the prompt's pending interrupts before it is sent, so that a
+		// client that has this response finds none.
 		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
 			f.h.afterStop(f.ctx, f.h.sessions.getOrCreate(f.session))
 		}
@@ -78,9 +78,11 @@ func (f *follower) sendReplay(position event.ThreadCursor, r *replay) event.Thre
 	if r.withConversation {
 		position = f.sendConversation(reader, position, r.until)
 	}
+	// If the client is still before the end of the replay, the live stream reaches the interrupt later. Do not send it twice.
 	if isBefore(position, r.until) {
-		interrupt = nil // the live stream reaches it later
+		interrupt = nil
 	}
+	// A delivery without a message writes nothing, but still has r.sent closed.
 	f.send(delivery{at: position, message: interrupt, sent: r.sent})
 	return position
 }
@@ -163,8 +165,9 @@ func promptRequestAt(ctx context.Context, c *client.Client, session event.Thread
 	if at.Offset == 0 {
 		return nil, nil
 	}
-	// Only the first event of the run is read: its RUN_STARTED has the input. The input names the prompt (ForwardedProps.ACP),
-	// unless another client has created the run. If such a run resumes an interrupt, it has the prompt of the interrupted run.
+	// Only the first event of the run is read: its RUN_STARTED has the input. If an ACP client has sent the prompt, the input
+	// names it (ForwardedProps.ACP). A run that was created in another way has a prompt only if it resumes an interrupt: that
+	// of the interrupted run.
 	for record, err := range c.ThreadTail(ctx, session, event.ThreadCursor{Ordinal: at.Ordinal}) {
 		if err != nil {
 			return nil, err

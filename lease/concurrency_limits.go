@@ -5,6 +5,7 @@ import "github.com/runlog/runlog/event"
 // This file keeps ready runs away from claims while their concurrency limit is full. It uses these words:
 //
 //   - An [offer] is a run that claims can get, now or after its present host.
+//   - Claims search trees of [node] values. Each agent has one for each tenant, with the tenant's runs that can get a host now.
 //   - A run is promised if the leader has picked it for a claim, and the command that acquires it is not applied yet.
 //   - A run's takeover window is how long it waits for a host before it ends. It is paused while the run's limit is full. A run
 //     whose window runs out during such a [windowPause] is "parked" there, instead of ending.
@@ -21,13 +22,13 @@ type limit struct {
 // tenant only while the limit has a free slot. So the runs of a full limit cost a claim nothing, and a slot that becomes free
 // moves only one node.
 type cohort struct {
-	node
+	node        // the one entry that stands for all its runs in the tree of its tenant
 	agent       event.AgentName
 	limit       *limit
 	max         int
-	runs        *node
-	listed      bool // it is in the tree of its tenant
-	windowPause      // pauses the takeover windows of its runs while the limit is full
+	runs        *node // the root of the cohort's own tree, which has its runs; nil: it has none
+	listed      bool  // it is in the tree of its tenant
+	windowPause       // pauses the takeover windows of its runs while the limit is full
 }
 
 func (c *cohort) full() bool { return c.limit.usedSlots >= c.max }
@@ -74,6 +75,7 @@ func (rr *readyRuns) cohortOf(o *offer) *cohort {
 func (rr *readyRuns) joinCohort(o *offer) {
 	c := rr.cohortOf(o)
 	if c == nil {
+		// until: never means that the cohort has had no pause yet.
 		c = &cohort{agent: o.agent(), limit: rr.limitOf(o), max: o.dispatch.Limit.Max, windowPause: windowPause{until: never}}
 		if c.limit.cohorts[c.max] == nil {
 			c.limit.cohorts[c.max] = make(map[event.AgentName]*cohort)
@@ -124,12 +126,14 @@ func (rr *readyRuns) review(key event.LimitKey) {
 // reviewCohort puts a cohort into the tree of its tenant if it has runs and a free slot. If the limit is full, it removes the
 // cohort from there, and pauses the windows of its runs.
 func (rr *readyRuns) reviewCohort(c *cohort) {
-	// The pause ends at once (0) if the limit has a free slot. It also ends if the cohort is empty, because a promised run has
-	// left the cohort, but can still be parked at its pause.
+	// The pause lasts while the limit is full and the cohort has runs. Otherwise it ends now (0 is the time that remains). An
+	// empty cohort must end it, too, because a promised run has left the cohort, but can still be parked at its pause.
 	rr.windowPauses.set(&c.windowPause, c.full() && c.runs != nil, 0)
 	if c.full() {
 		rr.unlistCohort(c)
 	} else if !c.listed && c.runs != nil {
+		// The entry covers the threads of all its runs, from the first (name) to the last. Its rank, which is its position in
+		// the order of claims, is that of its first-ranked run.
 		c.node, c.listed = node{name: c.runs.leftmost().name, last: c.runs.end, rank: c.runs.first, of: c}, true
 		rr.addToTenant(c.agent, &c.node)
 	}

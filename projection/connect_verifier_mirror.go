@@ -8,22 +8,26 @@ import (
 )
 
 // clientState mirrors what AG-UI's own client library knows about the events that it has got (its verify.ts and
-// chunks/transform.ts). With it, [Joined] can tell which events that client would reject, and correct them first.
+// chunks/transform.ts). [Joined] makes the events for that client. With this state, it can tell which ones the client would
+// reject, and correct them first.
 //
 // A span is something with a start and an end event: a message, a call, a step or a subagent. An agent is the run's own agent,
 // or a subagent. A chunk stream is a message or call that comes as *_CHUNK events, without a start and an end. Each agent has
-// at most one open. A method corrects an event by parsing the changed JSON into the same f.
+// at most one open.
+//
+// f is the current event. f.get returns a field as JSON, and f.key returns its decoded text. A method corrects the event by
+// calling f.parse with the changed JSON, so the caller's f changes, too.
 type clientState struct {
 	started bool // the client has got RUN_STARTED
 	chunks  chunkStreams
-	spans   spans
+	spans   spans // spans.open has the open spans, and also the subagents that have ended
 	// owners says to which agent a message or a call belongs: the hash of its subagentRunId, or 0 for the run's own
 	// agent. The client stops at an event that names another agent.
 	owners map[uint64]uint64
 	agents map[uint64]string // subagentRunIds by their hash
-	// If the first chunk of a stream names another agent than the owner of its message or call, it is corrected. Later chunks
-	// of that sender can come without an id, and would not find the stream. So reassigned has, for each such sender, the
-	// stream's id field as JSON, which is added to these chunks.
+	// Suppose that the first chunk of a stream names subagent A, but its message or call belongs to B. The chunk is corrected.
+	// Later chunks that name A can come without an id, and would not find the stream. So reassigned["A"] has the stream's id
+	// field, such as "messageId":"m1", which is added to these chunks.
 	reassigned map[string]string
 }
 
@@ -182,7 +186,7 @@ const (
 // key returns the key of an id in [clientState.owners].
 func (k ownerKind) key(id []byte) uint64 { return xxhash.Sum64(id) + uint64(k) }
 
-// agentHash returns the hash of a subagentRunId.
+// agentHash records a subagentRunId in v.agents, and returns its hash. For nil, which is the run's own agent, it returns 0.
 func (v *clientState) agentHash(subagent []byte) uint64 {
 	if subagent == nil {
 		return 0
@@ -239,7 +243,7 @@ func (v *clientState) recordOwner(f *eventFields) {
 		}
 	case event.TypeActivityDelta:
 		v.checkOwner(f, ownsActivity, fMessageID)
-	// The value belongs to a call, or else to a message, which can be a reasoning message.
+	// An encrypted value names its target in entityId: a call, or else a message, which can be a reasoning message.
 	case event.TypeReasoningEncryptedValue:
 		kind := ownsCall
 		if string(f.key(fSubtype)) != "tool-call" {

@@ -173,7 +173,7 @@ func (p *progress) recordLog(o object, newestAt time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.shipped, p.shippedAt, p.sizes[o.key] = o.last, newestAt, o.size
-	// Otherwise the end is a base that includes o's entries. It remains the end, because it stays in the bucket longer than o.
+	// o becomes the end, unless the end is a base that includes o's entries. That base stays in the bucket longer than o.
 	if o.last > p.end.last {
 		p.end = o
 	}

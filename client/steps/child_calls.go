@@ -16,6 +16,9 @@ import (
 
 // This file lets an agent call another one as a child run ([Call]), and lets the child give a result back ([Return]). It
 // also batches the requests that create children.
+//
+// A step's start record (begin) says in the log that the step was called. "The work has stopped" means that this host can store
+// nothing more in the run, for example after a cancel or a takeover.
 
 // Child describes the run that [Call] or [Defer] creates.
 type Child struct {
@@ -49,7 +52,7 @@ func Call[T any](ctx context.Context, name string, child Child) (T, error) {
 	t.timeout = child.Timeout
 	return performWait[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		if ctx.Err() != nil {
-			// The caller has given up already. Create no child, but store that the step was called.
+			// The caller has given up already. Create no child, and store only the start record. 0: the wait has no end time.
 			return record{}, cmp.Or(t.beginWait(begin, 0), ctx.Err())
 		}
 		state, err := t.createChild(begin, call)
@@ -90,18 +93,19 @@ func objectOf(value any, what string) (json.RawMessage, error) {
 	return raw, nil
 }
 
-// createChild stores the begin of the step, and creates its child unless that exists. It returns the state of the call,
+// createChild stores the start record, and creates its child unless that exists. It returns the state of the call,
 // which has an error if the cluster does not create the child. Any other error means that the work has stopped.
 func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, error) {
 	x := t.outer.execution
 	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
 	// Check here that the cluster is new enough for this call. The client's own check would fail all calls of the batch, and
-	// the host would repeat that request for ever. Instead, only this call fails.
+	// the host would repeat that request for ever. Instead, only this call fails. Level 0 means that any cluster will do.
 	if level, feature := call.Needs(); level != 0 {
 		switch err := x.requireLevel(level, feature); {
 		case errors.Is(err, client.ErrUpgradePending):
 			return event.Call{Ended: true, Error: err.Error(), Code: "upgrade_pending"}, t.beginWait(begin, 0)
 		case err != nil:
+			// This stops the work, so the check below returns.
 			x.writer.stop(err)
 		}
 	}
@@ -165,7 +169,7 @@ type newChild struct {
 	err   error
 }
 
-// create stores the begin of a call, and creates its run. An error means that the work has stopped.
+// create stores the start record of a call, and creates its run. An error means that the work has stopped.
 func (cs *children) create(c *newChild) error {
 	cs.mu.Lock()
 	cs.waiting = append(cs.waiting, c)
@@ -205,7 +209,8 @@ func sendCalls(x *execution, batch []*newChild) error {
 	var calls []client.NewCall
 	for _, c := range batch {
 		calls = append(calls, c.call)
-		// A step that waits has only one start record. If the step is cut off, an earlier host has stored it already.
+		// A step that waits has only one start record. cutOff says that the step has begun and not ended, so an earlier host
+		// has stored that record already.
 		if !x.journal.history(c.begin.Begin).cutOff() {
 			begins = append(begins, c.begin)
 		}

@@ -16,9 +16,13 @@ var errAbandoned = errors.New("steps: the function that has begun this wait has 
 
 // wait is a step that waits for a time, a message or a child run. The step "parks" the wait: it registers the wait, and blocks.
 //
-// One goroutine of the execution, the [waiter], ends the parked waits one after another. It closes the channel over, and the
-// step then stores its result and calls settle. Only then does the waiter end the next wait. So the results are stored in the
-// order in which the waits have ended.
+// An [execution] is this host's work on one run. One of its goroutines, the [waiter], ends the parked waits one after another.
+// It closes the channel over, and the step then stores its result and calls settle. Only then does the waiter end the next
+// wait. So the results are stored in the order in which the waits have ended.
+//
+// The scope of a wait is the function that has called the step: the agent, or the function of an outer step. A host can release
+// a run that only waits, and a host later continues it. "The work has stopped" means that this host can store nothing more in
+// the run, for example after a cancel or a takeover.
 type wait struct {
 	until     event.Time // on the clock of the execution. 0: none
 	message   bool       // it waits for a message in the run's inbox
@@ -32,7 +36,7 @@ type wait struct {
 	over      chan struct{} // closed when the step may store its result
 	settled   chan struct{} // gets a token when it has done so, or has given up
 
-	// The following are protected by the mutex of the openSteps while the wait is parked.
+	// While the wait is parked, the following are protected by the mutex of [openSteps], which tracks the run's unfinished steps.
 	call      event.Call // the state of the child
 	messageAt event.Time // when this host has learned of a message
 }
@@ -70,15 +74,17 @@ func (t stepCall) park(ctx context.Context, w *wait) error {
 	deadline, _ := ctx.Deadline()
 	hostDeadline, _ := x.writer.ctx.Deadline()
 	w.ctx, w.scope, w.over, w.settled = ctx, t.outer, make(chan struct{}), make(chan struct{}, 1)
-	// The run must stay if the wait is inside another step, whose function would have to run again. It must also stay if the
-	// agent has given ctx a deadline of its own, which would begin again on the next host.
+	// The host must keep the run if the wait is inside another step, whose function would have to run again. It must also keep
+	// it if the agent has given ctx a deadline of its own, which would begin again on the next host.
 	w.needsHost = t.outer.parent != nil || !deadline.Equal(hostDeadline)
-	// In a crash test (probe), the run always stays. After a release, the agent would be called again from its start, so its
-	// mistakes would show although the test has not crashed it.
+	// In a crash test (probe), the host always keeps the run. After a release, the agent would be called again from its start,
+	// so its mistakes would show although the test has not crashed it.
 	w.needsHost = w.needsHost || x.probe != nil
+	// A crash test can kill the host at this point.
 	t.reach(probe.Waits)
 	x.openSteps.park(w)
-	// If this continues a wait of an earlier host, the other waits of the scope may now get their results.
+	// If an earlier host has begun this wait, the scope's other waits were held back, because this one may have ended first.
+	// Now that it is parked, resumed lets them get their results.
 	t.resumed()
 	x.startWaiter()
 
@@ -178,7 +184,7 @@ func (ws waits) recordArrivals(arrived client.Arrived, messageAt event.Time) {
 
 // finishInDrain reports whether a host that is shutting down (a drain) should let one of the waits finish, so that the step
 // around it can finish, too. That is so inside a step with NoRepeat (scope.once), which could not run again. Inside any other
-// step, the wait must be over, or end within keepFor.
+// step, the wait must be over, or end within keepFor, the longest wait for which a host keeps a run.
 func (ws waits) finishInDrain() bool {
 	return slices.ContainsFunc(ws, func(w *wait) bool {
 		soon := w.scope.execution.clock.after(keepFor)

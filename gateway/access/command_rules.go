@@ -19,6 +19,8 @@ import (
 //     can also prescribe an epoch, so that it is useless after a takeover, or fix values of new runs, such as the agent.
 //   - c.Run, c.Thread, c.Stream and c.ID check a verb for one object. c.Whole checks it for the whole cluster, and c.Some for
 //     any object at all. Each returns nil if the caller has the verb.
+//   - c.Write is c.Run for event.MayWrite. It also returns the epoch that a grant prescribes, or nil.
+//   - c.findThread returns the thread of a run, or event.ErrRunNotFound. Its last argument filters threads, and here accepts all.
 //   - The messages of a ticket that may create a run, but not write it, are marked as untrusted: see untrusted_events.go.
 
 // Command checks a command before it is proposed. Every write of every route comes here, so a second path to an object
@@ -30,7 +32,7 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 	if c == nil {
 		return cmd, nil
 	}
-	// The credential can have expired, or been revoked, since the request began.
+	// The credential can have expired, or been revoked, since the request began. mayWrite checks only that, and no verb.
 	if err := mayWrite(ctx); err != nil {
 		return cmd, err
 	}
@@ -280,10 +282,10 @@ func (c *Caller) appendRunStream(ctx context.Context, cmd *event.AppendRunStream
 	return checkThreadEffects(ctx, c, cmd.Run, cmd.Messages.Events)
 }
 
-// createRun checks POST /v1/runs. If the caller has chosen the run's id, it must cover this id, too.
+// createRun checks POST /v1/runs. If the caller has chosen the run's id, it needs a grant for this id, too.
 func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
-	// covered checks a verb for the new run. If the node has chosen the id, as it always does for a retry, a grant for the
-	// thread is enough.
+	// covered checks a verb for the new run. If the node has chosen the id (c.generated), as it always does for a retry, a
+	// grant for the thread is enough.
 	covered := func(verb event.Verb) error { return c.ID(verb, string(cmd.Run)) }
 	if cmd.Run == c.generated || cmd.Retry {
 		covered = func(verb event.Verb) error { return c.Thread(verb, cmd.Thread) }
@@ -291,8 +293,8 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 	if err := errors.Join(c.Thread(event.MayCreate, cmd.Thread), covered(event.MayCreate)); err != nil {
 		return cmd, err
 	}
-	// FixRun has recorded the run to which it has applied the values that grants fix. If it has not seen this run, the
-	// caller must have no such grants.
+	// A handler calls [FixRun] to give a new run the values that grants fix. That records the run in c.fixed. If it was not
+	// called for this run, the caller must have no such grants. A retry is exempt.
 	if cmd.Run != c.fixed.run && !cmd.Retry {
 		if err := checkUnfixed(c, cmd.Thread); err != nil {
 			return cmd, err
@@ -378,6 +380,7 @@ func (c *Caller) Renewal(ctx context.Context, r *raftlog.Renewal) error {
 	if c == nil {
 		return nil
 	}
+	// For the renewal of a lock, r.Run is the name of the lock.
 	if r.Lock {
 		return c.ID(event.MayWrite, string(r.Run))
 	}

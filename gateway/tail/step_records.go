@@ -118,7 +118,8 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 	if err := checkEarlierRuns(ctx, found.Runs); err != nil {
 		return nil, err
 	}
-	// The host will skip these steps. So the hook creates their deferred children again, which the steps would have done.
+	// The host will skip these steps. They can have created deferred children, which are runs that start after their caller
+	// has ended. So api.Continue creates these children again.
 	if api.Continue != nil {
 		if err := api.Continue(ctx, run, found.Steps); err != nil {
 			return nil, err

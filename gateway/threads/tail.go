@@ -156,7 +156,7 @@ func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err er
 // send writes the next events.
 func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	page, err := t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
-	// The error of this read is handled further down, after the check for a new cycle, which makes it irrelevant.
+	// The error of ThreadRecords is handled further down, because it does not matter if a new cycle has begun.
 	if err := t.checkRuns(ctx, page.Records); err != nil {
 		return flow.End, err
 	}
@@ -228,7 +228,7 @@ func (t *feed) sendQueue() error {
 	return t.Send(sse.AppendJSON(sse.AppendID(nil, t.cursors.append(nil, t.readerCursor)), append(raw, "]}}"...)))
 }
 
-// sendPage writes a page and moves the cursor behind it.
+// sendPage writes a page and moves the cursor behind it. It returns Again to read on at once, or Wait if there was nothing new.
 func (t *feed) sendPage(page *event.ThreadRecordPage) (flow.Next, error) {
 	if n := len(page.Records); n > 0 {
 		t.readerCursor = page.Records[n-1].Cursor

@@ -17,6 +17,9 @@ import (
 // records of that tool. Several runs can have worked on one [step]: a [part] is what one of them has stored, and an [entry] is
 // one record of a part. An outcome is the record with a step's result, failure or interruption. An [excerpt] first collects which
 // events are wanted, and then reads them from the log together.
+//
+// A "tool" is a step that executes a model's tool call. Only a tool has s.call, which is that call in the transcript. A decision
+// is the reply with which a run resumes an interrupt, such as an approval. The present run is the one that gets the steps.
 
 // render reads the content of the steps' records, and returns the steps as hosts get them.
 func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
@@ -29,8 +32,8 @@ func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 				return out, err
 			}
 		}
-		// The tool has stored a TOOL_CALL_RESULT, but the transcript has no result for its call. So the host needs that event,
-		// too.
+		// The tool has stored a TOOL_CALL_RESULT (resultOffset is 0 without one), but the transcript has no result for its call
+		// (Answered). So the host needs that event, too.
 		if e := outcomes[i]; e != nil && e.resultOffset != 0 && s.call != nil && !s.call.Answered {
 			x.want(e.part.run, e.resultOffset)
 		}
@@ -71,11 +74,12 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 // addToolCall adds the call that the tool s executes, and its result if the transcript lacks one.
 func (x *excerpt) addToolCall(out *event.EarlierStep, s *step, outcome *entry) {
 	out.ToolCallID, out.Answered = s.call.ID, s.call.Answered
+	// ID is unique in the transcript. OriginalID is the id that the model has given to the call, and that the events have.
 	if s.call.OriginalID != s.call.ID {
 		out.OriginalID = s.call.OriginalID
 	}
-	// The tool has begun under another decision than the present run has, and has no outcome. It must not run again, so it is
-	// reported as interrupted.
+	// An earlier run has begun the tool and stored no outcome, and the present run has decided differently about the call. The
+	// tool must not run again, so it is reported as interrupted.
 	stopped := outcome == nil && !s.mayContinue()
 	if stopped {
 		out.Records = append(out.Records, event.EarlierRecord{Event: fmt.Appendf(nil, `{"step":%s,"interrupted":true}`, quote(out.Name))})

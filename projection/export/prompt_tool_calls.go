@@ -74,8 +74,8 @@ func (c call) providerID() string {
 // notPlain matches the characters that providers reject in ids and names.
 var notPlain = regexp.MustCompile(`[^a-zA-Z0-9_-]`)
 
-// callID returns the id, or another one if a provider would reject it. The same id gives the same replacement in every
-// export, so that prompt caches keep working.
+// callID returns the id, or another one if a provider would reject it, and adds the result to used. The same id gives the same
+// replacement in every export, so that prompt caches keep working.
 func callID(id string, maxLength int, used map[string]bool) string {
 	for id == "" || len(id) > maxLength || notPlain.MatchString(id) || used[id] {
 		sum := sha256.Sum256([]byte(id))
@@ -100,7 +100,7 @@ func plainName(name string) string {
 // surrogates matches an escaped backslash, an escaped surrogate pair, or half of a pair.
 var surrogates = regexp.MustCompile(`\\\\|\\u(?i:d[89ab]..)\\u(?i:d[c-f]..)|\\u(?i:d[89a-f]..)`)
 
-// withoutHalfPairs replaces each escaped half of a surrogate pair in JSON.
+// withoutHalfPairs replaces each lone half of an escaped surrogate pair in JSON with U+FFFD, the replacement character.
 func withoutHalfPairs(text string) string {
 	if !strings.Contains(text, `\u`) { // much faster than the pattern
 		return text

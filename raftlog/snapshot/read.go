@@ -125,7 +125,8 @@ func (u *Unexported) Export() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, f, nil
 }
 
-// Restored must be called when the state was restored from what [Store.Open] returned. The state now includes index.
+// Restored turns a received snapshot into a marker. It must be called when the state was restored from what [Store.Open]
+// returned. The state now includes index.
 func (s *Store) Restored(from io.ReadCloser, index uint64) error {
 	// Raft wraps the reader to count its progress.
 	if w, ok := from.(raft.ReadCloserWrapper); ok {

@@ -14,6 +14,8 @@ import (
 // A run can "call" a child run. Each call has its own thread, so a thread id identifies the call. A "work" is a run together with the
 // runs that resume or retry it. In stored names, a run that "asks" has a pending interrupt, and AskedBy is the run that raised it.
 // DeferOn is set for a deferred child, which starts after its caller has ended. withinMs is how long a host has to follow a stop.
+// why is the reason for a stop: a run above was cancelled (StopCaller), a timeout (StopTimeout), or an interrupt of the child has
+// expired (StopExpiry).
 //
 // From [event.LevelEndings] on, a stop reaches all descendants, except deferred children and their descendants. [stopCalls] goes down
 // the tree to the live children, which are open or have a pending interrupt. A child can also become live after the stop: a run
@@ -113,7 +115,8 @@ func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work eve
 			return err == nil && (work == "" || caller.Work() == work), err
 		}
 	}
-	// The first child has the id of the call's thread. Its name stays after a deletion, and shows when the call was made.
+	// The first child has the id of the call's thread. FindName returns the entry of that id, also after a deletion. The entry's
+	// SID gives the order of creation, and so shows when the call was made.
 	made, err := tx.state.FindName(event.RunID(call))
 	switch {
 	case errors.Is(err, event.ErrRunNotFound): // the thread only looks like that of a call
@@ -166,13 +169,15 @@ func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
 		tx.changes.Mark(r.SID, stored.ChangeAsks, 32)
 		tx.state.OpenRuns.ChangeAsker(r)
 	} else {
+		// Tell the leader's loop that expires leases about the change. false: the lease is not renewed.
 		tx.reportLease(r, false)
 	}
 	runChanged(tx, r)
 	tx.touchRun(r)
 }
 
-// callChanged is called when a call's thread has a new child, or its interrupts have changed. It queues the thread for [reconcileCalls].
+// callChanged is called when a call's thread has a new child, or its interrupts have changed. It queues the thread in tx.calls
+// for [reconcileCalls], unless the thread is the last one there already. Below [event.LevelEndings], it queues nothing.
 func callChanged(tx *transaction, thread event.ThreadID) {
 	if tx.level >= event.LevelEndings && event.IsCallThread(thread) && (len(tx.calls) == 0 || tx.calls[len(tx.calls)-1] != thread) {
 		tx.calls = append(tx.calls, thread)
@@ -199,9 +204,10 @@ func reconcileCalls(tx *transaction) error {
 		if err != nil {
 			return err
 		}
+		// tx.shrunkCalls lists the calls that can have lost their last open run or pending interrupt.
 		tx.shrunkCalls = append(tx.shrunkCalls, call)
 	}
-	// Then check the calls that can have lost their last open run or pending interrupt. tx.shrunkCalls lists them.
+	// Then cancel those of these calls that have no result and no live child.
 	shrunk := tx.shrunkCalls
 	tx.shrunkCalls = nil
 	for _, call := range slices.Compact(shrunk) {
@@ -276,6 +282,7 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 		}
 		child = caller
 	}
+	// No stop comes from above. The child must still stop if its own timeout, or the expiry of an interrupt, is due.
 	return overdue(tx, r), nil
 }
 

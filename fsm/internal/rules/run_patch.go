@@ -21,7 +21,7 @@ func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
 		return refuse(&event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}), nil
 	}
 	merged := r.Metadata
-	// Only a command that changes the retention time may come without a patch.
+	// Skip the merge only if the command changes just the retention time.
 	if len(c.Patch) > 0 || c.Retain == nil {
 		if merged, refusal = mergeMetadata(r.Metadata, c.Patch); refusal != nil {
 			return refuse(refusal), nil
