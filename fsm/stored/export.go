@@ -116,19 +116,19 @@ func (x *exporter) writeKeysOfKind(txn *badger.Txn, kind byte) error {
 }
 
 // writeItem writes the key and the sealed value of a Badger item, unless it is a leftover.
-func (x *exporter) writeItem(txn *badger.Txn, writeItem *badger.Item) error {
-	sealed, err := badgerdb.Sealed(txn, writeItem)
+func (x *exporter) writeItem(txn *badger.Txn, item *badger.Item) error {
+	sealed, err := badgerdb.Sealed(txn, item)
 	if err != nil {
 		return err
 	}
-	value, err := badgerdb.Unseal(writeItem.Key(), sealed)
+	value, err := badgerdb.Unseal(item.Key(), sealed)
 	if err != nil {
 		return err
 	}
-	if leftover, err := x.leftovers.has(writeItem.Key(), value); leftover || err != nil {
+	if leftover, err := x.leftovers.has(item.Key(), value); leftover || err != nil {
 		return err
 	}
-	return x.out.pair(writeItem.Key(), sealed)
+	return x.out.pair(item.Key(), sealed)
 }
 
 // writeMergedSegments writes merged segments under [KeySegment], sealed for that key.
