@@ -13,7 +13,7 @@ import (
 
 // Before a coding agent runs a tool, it can ask for permission with session/request_permission of the Agent Client Protocol
 // (ACP). This file handles that request. It ends the open run with an interrupt. A client's decision creates the next run
-// (permission_response.go), and the agent then gets its response. For the agent, all these runs are one turn: its work on one
+// (permission_resume.go), and the agent then gets its response. For the agent, all these runs are one turn: its work on one
 // prompt.
 //
 // Only one interrupt is open at a time (turn.openRequest). Further requests wait in the session's queue. A run's scribe

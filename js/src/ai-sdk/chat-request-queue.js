@@ -3,7 +3,7 @@
 // one. So here only the oldest request streams, the others wait for their turn, and an abort ends all of them.
 //
 // A watcher (thread-watcher.js) keeps a chat up to date with its thread. It "joins" the reply of another tab by making
-// the SDK resume. A baseline (message-baseline.js) records the messages that a chat was last given.
+// the SDK resume. A baseline (edit-baseline.js) records the messages that a chat was last given.
 //
 // A message sent during a reply creates a queued run. The active run can "take" that message from its inbox, and
 // reply to it itself (inbox-reply-splitting.js). The queued run then never starts.
@@ -12,7 +12,7 @@ import { pause, unlessAborted } from "../platform/timers.js";
 import { cancel } from "./chat-runs.js";
 import { LoadedHistory } from "./history-pagination.js";
 import { TakeFinder } from "./inbox-reply-splitting.js";
-import { MessageBaseline } from "./message-baseline.js";
+import { MessageBaseline } from "./edit-baseline.js";
 import { MessageSender } from "./message-sender.js";
 import { unlessDown } from "./outage-timeout.js";
 import { earlierChunks } from "./parts-to-chunks.js";

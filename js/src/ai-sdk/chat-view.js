@@ -1,7 +1,7 @@
 // A watcher (thread-watcher.js) keeps a chat of the AI SDK equal to its thread. This file makes the changes in that
 // chat: it sets its messages, makes it stream a reply, and calls the app's callbacks.
 import { dropInitial } from "./frontend-edits.js";
-import { MessageBaseline } from "./message-baseline.js";
+import { MessageBaseline } from "./edit-baseline.js";
 import { toUIMessages } from "./to-ui-messages.js";
 /** @import { Client, Json, Thread } from "../types.js" */
 /** @import { Reply } from "./reply-identity.js" */

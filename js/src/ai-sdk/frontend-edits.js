@@ -1,4 +1,4 @@
-// The changes that a frontend has made to its messages with `setMessages`. message-baseline.js finds them, and this
+// The changes that a frontend has made to its messages with `setMessages`. edit-baseline.js finds them, and this
 // file applies them to the messages of the log, in a three-way merge.
 //
 // For example, u1 is a user message and a1 its reply. The frontend changes a1, removes turn 2, and adds u4. Meanwhile

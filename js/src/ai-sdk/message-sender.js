@@ -1,6 +1,6 @@
 // `useChat` gives the chat transport its whole list of messages with each request. This file finds what is new or
 // edited in that list, and creates the run for it. Edits are the differences from the chat's baseline, which records
-// the messages that the chat was last given (message-baseline.js).
+// the messages that the chat was last given (edit-baseline.js).
 //
 // A chat is *watched* if the app has called `watch`, which loads the thread's history into it and keeps it up to date.
 // `Edits` has the chat's messages (`shown`), and says which of them are `added` or `changed`.
@@ -11,7 +11,7 @@ import { addsHistoryTo, compareWithLog, dropInitial } from "./frontend-edits.js"
 /** @import { Client, Thread } from "../types.js" */
 /** @import { ChatRequests } from "./chat-request-queue.js" */
 /** @import { Edits } from "./frontend-edits.js" */
-/** @import { MessageBaseline } from "./message-baseline.js" */
+/** @import { MessageBaseline } from "./edit-baseline.js" */
 
 /** Sends the messages of one conversation, in their order. */
 export class MessageSender {

@@ -17,7 +17,7 @@ import { takenMessagesIn, overlapDetector } from "./inbox-reply-splitting.js";
 import { addChunk } from "./message-fingerprint.js";
 import { ChunkTranslator } from "./to-ui-chunks.js";
 /** @import { ChatRequests, Request } from "./chat-request-queue.js" */
-/** @import { MessageBaseline } from "./message-baseline.js" */
+/** @import { MessageBaseline } from "./edit-baseline.js" */
 /** @import { Reply } from "./reply-identity.js" */
 
 /** Ends a reply early. After any other finish reason, `sendAutomaticallyWhen` could send the reply again. */

@@ -4,6 +4,8 @@
 // A connection or a timer keeps the async context in which it was made, often for the life of the process. If that
 // context referred to the scope, the whole run would stay in memory. So it has only a *mark*: a small object that
 // refers to the run weakly, and that is the key of the scope in the run's WeakMap `Steps.scopes`.
+//
+// The context also says whether the code is a job in a queue that several runs share. p-queue-patch.js sets that.
 /** @import { Steps } from "../types.js" */
 
 /**
@@ -78,7 +80,7 @@ export const currentMarks = () => storage.getStore()?.marks ?? [];
  * Returns the scope of a mark, unless its run is gone.
  * @param {Mark | undefined} mark
  */
-export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
+export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark); // `mark.run` is a `RunHandle`
 
 /**
  * Returns the scope of a run in which the calling code runs, if any. `steps.remains` is the `RunHandle`, so named
@@ -87,7 +89,7 @@ export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
  */
 export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => run === steps.remains));
 
-/** Returns the `run` argument of the innermost agent that has started the calling code. */
+/** Returns the object that the innermost calling agent has got as its argument, the one with `step` and `tool`. */
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
 
 /**

@@ -16,7 +16,7 @@ from ._events import UNSET, to_bytes
 from ._values._annotations import Mismatch, from_json
 from ._values._error_paths import with_location
 from ._values._round_trip_check import check_arrival
-from ._values._typed_json import to_json
+from ._values._typed_json_encoding import to_json
 from ._values._unset_fields import describe_unset, restore_unset
 from ._warnings import warn_once
 

@@ -13,7 +13,7 @@ from typing_extensions import NotRequired, TypedDict
 
 import runlog
 from runlog._values._annotations import from_json
-from runlog._values._typed_json import to_json
+from runlog._values._typed_json_encoding import to_json
 from stage import Stage, resume_input
 
 T = TypeVar("T")

@@ -17,7 +17,7 @@ import pytest
 import runlog
 from cluster import REPOSITORY
 from runlog._values._annotations import from_json
-from runlog._values._typed_json import to_json
+from runlog._values._typed_json_encoding import to_json
 from runlog._values._unset_fields import describe_unset, restore_unset
 from runlog.testing import crash_test
 from stage import Stage, resume_input

@@ -1,6 +1,6 @@
 """Encodes the result of a step's function for its record, and decodes it with its Python types.
 
-The record has the value as JSON, and a "shape" with the types that JSON loses (see `_typed_json.py`). There are three
+The record has the value as JSON, and a "shape" with the types that JSON loses (see `_typed_json_encoding.py`). There are three
 cases:
 
 - A plain JSON value needs no shape.
@@ -25,7 +25,7 @@ from ._annotation_inspection import classes_in, field_annotations
 from ._annotations import from_json
 from ._error_paths import with_location
 from ._signatures import signature_of
-from ._typed_json import Splitter
+from ._typed_json_encoding import Splitter
 from ._typed_json_decoding import join
 
 _FORMS_OF_JSON = (

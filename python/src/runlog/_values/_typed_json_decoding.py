@@ -1,4 +1,4 @@
-"""Rebuilds a value with its Python types from plain JSON and a "shape". This reverses `_typed_json.py`.
+"""Rebuilds a value with its Python types from plain JSON and a "shape". This reverses `_typed_json_encoding.py`.
 
 For example, `[1, "2030-01-02"]` with the shape `{"parts": {"1": {"scalar": "date"}}, "built_in": "tuple"}` becomes
 `(1, date(2030, 1, 2))`.
@@ -19,7 +19,7 @@ from .._api_types import JsonObject
 from .._events import to_text
 from ._built_in_subclasses import FACTORIES, subclass_instance
 from ._scalars import SCALARS_BY_NAME, is_model
-from ._typed_json import BUILT_IN_BY_NAME, ClassesByName, to_json
+from ._typed_json_encoding import BUILT_IN_BY_NAME, ClassesByName, to_json
 
 
 def join(data: Any, shape: JsonObject | None, classes: ClassesByName) -> Any:

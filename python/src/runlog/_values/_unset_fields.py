@@ -27,7 +27,7 @@ from typing import Any
 from .._api_types import JsonObject
 from .._events import as_text, object_in, to_text
 from ._scalars import is_model
-from ._typed_json import to_json
+from ._typed_json_encoding import to_json
 
 _SEQUENCES = (list, tuple, deque)
 

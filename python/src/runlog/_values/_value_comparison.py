@@ -12,7 +12,7 @@ from typing import Any
 from ._annotation_inspection import classes_in, field_annotations, is_typed_dict
 from ._error_paths import Location, Part
 from ._scalars import is_model, scalar_of
-from ._typed_json import to_json
+from ._typed_json_encoding import to_json
 
 _ITEMS = (list, tuple, set, frozenset)
 

@@ -2,15 +2,16 @@
 
 A user writes `ToolNode(tools, awrap_tool_call=durable_tools())`. That leaves two problems, and LangGraph has no hook
 for either. The wrapper does not learn which tools the node has, so it cannot notice a typo in `no_repeat`. And the
-node's synchronous `invoke` ignores async wrappers. So this module monkey-patches the constructor of ToolNode. The patch
-changes only nodes that have `durable_tools`, and these behave as before outside a run.
+node's synchronous path ignores async wrappers. So this module monkey-patches the constructor of ToolNode. The patch
+changes only nodes that have `durable_tools`, and these behave as before outside a run. Below, `invoke` always means
+`runlog.langgraph.invoke`.
 
 The interrupts of parallel tool calls are raised together, so that a person sees them at once. The limits for users:
 
 - An unhandled exception of one call fails the run.
 - If one call raises an interrupt before another has begun, the other may run, or raise its own interrupt, only in the
-  next run. This happens if your own wrapper waits or raises an interrupt before `durable_tools`, with `batch`, and in
-  a synchronous subclass of `ToolNode`.
+  next run. This happens in three cases: your own wrapper waits or raises an interrupt before `durable_tools`; the node
+  is called through its method `batch`; or the node is a synchronous subclass of `ToolNode`.
 - In an async `ToolNode`, a `Command.PARENT` from a tool's inner graph drops the interrupts of the other calls.
 - If your node awaits a `ToolNode` with `handle_tool_errors=True`, the node gets the interrupt as an error result. The
   run pauses when the node returns.
@@ -183,6 +184,7 @@ def _run_sync_node(run: Callable[..., Any], input: Any, config: RunnableConfig, 
             raise
     finally:
         _deferred_interrupts.reset(token)
+    # `deferred` has the single exceptions. `interrupts_of` returns one exception with the interrupts of all tool calls.
     if deferred:
         raise calls.interrupts_of(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
     return results

@@ -29,7 +29,9 @@ class LiveEvents:
         self._reasoning_messages: dict[Hashable, LiveMessage] = {}
         self._text_part: Hashable = None  # the part to which the current text message belongs
         self._first_id = attempt.text.id if attempt else ""
-        self._message_count = 1  # the ids of later messages are `_first_id` with this number
+        # Later messages get the ids "{_first_id}-2", "-3" and so on. The attempt numbers its texts in that way, and this
+        # count follows it, so that `next_id` can continue after the last text.
+        self._message_count = 1
         self._parts_with_tool_position: set[str] = set()
         self.parents: list[str] = []
         """The ids of the messages that have the calls of built-in tools, in their order."""
@@ -57,7 +59,7 @@ class LiveEvents:
             return
         id = self._reasoning_message(self._attempt, part).id
         self._attempt.end_metadata[id] = digests()
-        if is_redacted:
+        if is_redacted:  # all integrations store redacted thinking in the form of the AI SDK, which the export reads
             self._attempt.end_metadata[id]["ai-sdk"] = {"providerMetadata": {"anthropic": {"redactedData": value}}}
         else:
             event = {"subtype": "message", "entityId": id, "encryptedValue": value}

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from .._errors import RunlogError
 from .._steps._scope import escape
-from .._values._typed_json import to_json
+from .._values._typed_json_encoding import to_json
 from ._earlier_tool_calls import EarlierCall
 from ._expected_tool_calls import ExpectedCall
 from ._request_recognition import digest

@@ -56,7 +56,7 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 	prompt = cmp.Or(prompt, &translation.Request{})
 	prompt.Signature = s.sign(next)
 	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, prompt)
-	// The empty task says that this host knows no more about the run than the log does.
+	// A task can pass on what this host knows beyond the log, such as the complete prompt. Here there is nothing to pass on.
 	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: interrupted, Input: in}, task{})
 	if errors.Is(err, event.ErrInterruptNotPending) {
 		return nil // another client has decided already
@@ -64,7 +64,7 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 	return err
 }
 
-// promptRequestOf returns the prompt that a run executes, or nil if the prompt did not come from a client of this host.
+// promptRequestOf identifies the session/prompt request that has begun a run's turn. It returns nil if no client of this host sent it.
 // A run that resumes an interrupt continues with the prompt of the interrupted run.
 func promptRequestOf(ctx context.Context, c *client.Client, id event.RunID) (*translation.Request, error) {
 	for {
