@@ -23,7 +23,8 @@ import { toUIMessages } from "./to-ui-messages.js";
 /** @import { Reply } from "./reply-identity.js" */
 
 /**
- * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
+ * @typedef {() => void} Update changes the chat, or ends a request. It is called only if no request has changed since
+ *   the thread was read. Where a function returns undefined instead, there is nothing to do for now
  */
 
 /**
@@ -71,8 +72,8 @@ export async function updateWithoutRequest(view, thread) {
  */
 export async function updateAroundRequest(view, { reply, streams, over }, thread) {
   const { conversation, readOptions } = view;
-  // There is nothing to stream without a run, or if the agent replies to this message together with the next one
-  // (one case of `isSilent`).
+  // There is nothing to stream if the request has no run, or if its reply `isSilent`. A reply is silent, for example,
+  // if the agent replies to this message together with the next one.
   if (!reply?.runId || reply.isSilent) return undefined;
   // `from` is the offset in the run at which the reply begins. Only a take makes it greater than 0.
   const { runId, messageId, from = 0 } = reply;
@@ -81,8 +82,8 @@ export async function updateAroundRequest(view, { reply, streams, over }, thread
   if (takes.length > 0) return updateWithTakes(view, reply, thread, takes, streams);
   if (streams) return () => isNewest && showQueueBehind(view, messageId, thread);
 
-  // If the run is still queued, end the request: the SDK can stop only its newest request, and the chat must join the
-  // reply of another tab first.
+  // If the run is still queued, an earlier run is before it, such as that of another tab. The chat must join that reply
+  // first. The SDK can stop only its newest request, so end this request now.
   const endRequest = () => over.abort();
   if (thread.queued?.some((run) => run.runId === runId)) return endRequest;
   const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(conversation.nodes, runId, readOptions);

@@ -4,8 +4,9 @@
 // The SDK gets texts live, as stream parts. But it starts a tool as soon as it gets the tool call, and a tool must not
 // run for a reply that a crash could still lose. So tool calls are buffered until the step record is stored.
 //
-// `loop` (agent-loop.js) is the state of one `invoke`, and `loop.steps` runs its steps. An `attempt` is one execution
-// of a step's function: it streams the text to the log, and collects the events and the tokens for the step record.
+// `loop` (agent-loop.js) is the state of one execution of the SDK's agent loop, and `loop.steps` runs its steps. An
+// `attempt` is one execution of a step's function: it streams the text to the log, and collects the events and the
+// tokens for the step record.
 import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
@@ -136,8 +137,9 @@ class ModelCall {
     for (;;) {
       try {
         return await this.#loop.steps.model((attempt) => this.#callProvider(attempt), {
-          // `recall` restores a stored reply on a later host. `streams` says that the SDK's callbacks see the reply
-          // before the step ends. They do not run during a replay, so a later host need not repeat their steps.
+          // `recall` restores a stored reply on a later host.
+          // `streams`: the SDK's callbacks see the reply before the step ends, and can call steps of their own. These
+          // callbacks do not run during a replay, so a later host need not repeat those steps.
           recall: restoreReply,
           streams: true,
           usageOf: usageOfReply,
@@ -145,7 +147,8 @@ class ModelCall {
       } catch (error) {
         if (!(error instanceof StepFailed)) throw error;
         if (this.#calledProvider) throw thrownIn(error); // the SDK decides about a retry from the provider's own error
-        // An earlier host has seen this failure. If its SDK has tried again, the next step has the reply.
+        // The failure comes from the record of an earlier host, so go on to the next model step. If that host's SDK has
+        // retried, the next step can have a record, too. If it has none, this host calls the provider.
       }
     }
   }
@@ -160,8 +163,8 @@ class ModelCall {
     abortSignal.throwIfAborted();
     // Until the tokens are known, the usage has only the name of the model.
     attempt.usage = [usageOf(this.#model)];
-    // The `mark` names the prompt's attachments in the record, so that later runs can find one that the provider has
-    // rejected.
+    // The `mark` is some extra fields for the step record. They name the prompt's attachments, so that later runs can
+    // find an attachment that the provider has rejected.
     attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });

@@ -4,6 +4,10 @@
 //
 // A `Version` is a branch of the thread, together with its messages in the format of the list (`logged`).
 //
+// A `List` is the posted list. `sending` has its last messages, which the user is sending now. The *end* of the list is
+// its last turn before those. `endIn(messages)` returns the position of that end in some messages, or undefined if they
+// lack it. `shownRunId` is the last run that the frontend has received.
+//
 // Frontends differ, and `Rules` says how:
 // - `removesTurns`: a list can lack the last turns of the thread. They are removed "always", "never", or "ifShown",
 //   which means only if this frontend has received them.
@@ -34,8 +38,6 @@ import { fallback } from "../errors.js";
 /**
  * Reads what `planOf` needs to know about the thread, and returns the plan of a list. For a new message at the end of
  * the newest branch, it reads nothing more.
- *
- * `list.sending` has the messages at the end of the list, which the user is sending now.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -75,15 +77,14 @@ export async function readPlan(nodes, list, rules, inputs) {
 }
 
 /**
- * Finds the branches on which the user may have gone back to an earlier turn. `shown` is the branch that the frontend
- * has loaded. `followed` is the branch that has the "end" of the list, which is its last turn before the new messages.
+ * Finds the branches on which the user may have gone back to an earlier turn:
+ * - `shown` is the branch that the frontend has loaded. It is absent if it is not needed, or if there is none.
+ * - `followed` is the branch that has the end of the list. It is absent if no search was made, or if none was found.
  *
  * For example, a tab has loaded the turns 1, 2a and 3a. Another tab edits turn 2, so `newest` is 1, 2b. The first tab
- * then posts 1, 2a and a new message. With the rule "ifShown", `shown` is 1, 2a, 3a. It has the end of the list, 2a, so
- * no search is needed, and `followed` is absent. With "always", `followed` is that branch, and `shown` is absent.
- *
- * `list.shownRunId` is the last run that the frontend has received. `list.endIn(messages)` returns the position of the
- * list's end in some messages, or undefined if they lack it.
+ * then posts 1, 2a and a new message, so the end of the list is 2a.
+ * - With the rule "ifShown", `shown` is 1, 2a, 3a. It has the end, so no search is made.
+ * - With "always", `shown` is not needed. The search finds 1, 2a, 3a, which becomes `followed`.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -125,9 +126,11 @@ async function readVersions(nodes, { sending, shownRunId, endIn }, { removesTurn
 }
 
 /**
- * Returns the branch of the last run that a frontend has got. A run has no branch while it is queued, or if it was
- * skipped, which means that it has left the queue without starting. If such a run was an edit, this returns the newest
- * branch, so that the next message repeats the edit.
+ * Returns the branch of the last run that a frontend has received, or undefined if that run is of another thread.
+ *
+ * A run has no branch while it is queued, or if it was skipped (it has left the queue without starting). If such a run
+ * was an edit, this returns the newest branch, so that the next message repeats the edit. Otherwise it returns
+ * undefined.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} newest

@@ -1,6 +1,6 @@
 // A process may write to a run only while it has the run's lease. This file acquires leases for a client, and hands
 // them to a renewer. If somebody else holds the run, it waits. Another client of the same process can pass a run on
-// directly.
+// directly. A `HeldRun` is this process's object for a run whose lease it has.
 //
 // A serverless platform can end the incoming request that works on a run, without any notice. The run is then an
 // "orphan": this process still lists it, but nothing works on it.
@@ -73,13 +73,12 @@ export class Leases {
     return this.#holder;
   }
 
-  /** The runs that this client holds. */
+  /** The runs that this client holds. Unlike `kept`, it lacks those that the process has ended or given up (`over`). */
   get all() {
-    // `over` says that this process has ended the run, or has given it up.
     return this.kept.filter((heldRun) => !heldRun.over);
   }
 
-  /** The runs that this client holds, or is still releasing. A run's `keeper` is the `Leases` that renews it. */
+  /** The runs of `all`, and those that this client is still releasing. A run's `keeper` is the `Leases` renewing it. */
   get kept() {
     return [...processHeldRuns].filter((heldRun) => heldRun.keeper === this);
   }
@@ -238,7 +237,7 @@ export class Leases {
    */
   #adoptLease(heldRun, use, renewer) {
     heldRun.use = use;
-    // `shared` says that several clients have used the run.
+    // `shared` says that several clients have used the run. tanstack/run-store.js then lets any of them end it.
     heldRun.shared ||= heldRun.keeper !== undefined && heldRun.keeper !== this;
     // If the keeper or the renewer changes, the old renewer must stop watching the run.
     if (heldRun.keeper !== this || this.#renewers.get(heldRun) !== renewer) keeperOf(heldRun)?.dropped?.(heldRun);

@@ -1,6 +1,7 @@
 // A run can end before the tool of a tool call has run, usually to get a person's approval. A later run then invokes
 // the durable tool. This file finds the call of the earlier run to which that invocation belongs, and throws if the
-// call lacks its approval. Its functions return undefined if no call matches.
+// call lacks its approval. A `Match` of undefined says that the invocation gets no call: either none fits, or `assign`
+// has declined the one that fits.
 //
 // A *call* is the model's request for a tool, as the conversation has it. An *invocation* is the program's execution of
 // the tool's function. An invocation that matches no call runs as a *standalone step*, outside the conversation.
@@ -82,8 +83,10 @@ const openCallsFor = async ({ steps, scope }) =>
   isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
- * Reports whether a call is still free for an invocation: no other scope runs its tool, no invocation in this scope was
- * matched with it, and this scope has called no step for it.
+ * Reports whether a call is still free for an invocation. All three conditions must hold:
+ * - No other scope runs its tool (`toolPlaces`).
+ * - No invocation in this scope was matched with it (`expectedCallsOf`).
+ * - On this host, this scope has called no step `tool:ID` for it (`countOf`).
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
@@ -126,7 +129,8 @@ const isApproved = ({ interruptState }) => interruptState === "approved";
 const needsNoApproval = ({ interruptState, isDue, hasBegun }) => !interruptState && (isDue || hasBegun);
 
 /**
- * An interrupt that another run has resumed ("closed") does not count.
+ * A call lacks its approval if it has an interrupt, unless another run has resumed that ("closed"). This is also true
+ * for an approved call, but `likeliestCalls` then chooses the group of approved calls first.
  * @param {EarlierCall} call
  */
 const lacksApproval = ({ interruptState }) => Boolean(interruptState) && interruptState !== "closed";
@@ -141,6 +145,9 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
 /**
  * Assigns a call to an invocation. It throws if the call lacks its approval, because the run that gets the approval
  * would run the tool a second time.
+ *
+ * If the call's tool has never begun, it declines (returns undefined) in either of two cases: the invocation is
+ * recorded as a standalone step already, or the match is ambiguous.
  * @param {Caller} caller
  * @param {EarlierCall} call
  * @param {Invocation} invocation
@@ -150,7 +157,7 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
 function assign(caller, call, invocation, { isAmbiguous }) {
   const { steps, scope } = caller;
   // A call without an interrupt needs no approval, so it counts as approved.
-  // `hasBegun` is about earlier runs, and `toolPlaces` about this one.
+  // `hasBegun` is about earlier runs, and `toolPlaces` about this one. `payloads` are this run's decisions on the call.
   const { id, hasBegun, payloads, interruptState = "approved" } = call;
   const isFirstStart = !hasBegun && !steps.toolPlaces.has(id);
   if (isFirstStart && ranAsStandaloneStep(caller, invocation)) return undefined;

@@ -75,8 +75,8 @@ function hasUndecidedInterrupt(steps, { id, sentId, earlier }) {
  * @param {TrackedCall} call
  */
 function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult }) {
-  // The tool has begun in this run (`toolPlaces` has the scope of each such call), in an unfinished earlier run, or
-  // after an approval (`executions` has those outcomes).
+  // Any of three is enough: the tool has begun in this run (`toolPlaces` has the scope of each such call), it has begun
+  // in an unfinished earlier run, or it has run after an approval (`executions` has those outcomes).
   if (toolPlaces.has(id) || earlier?.hasBegun || (earlier && executions.has(id))) return true;
   // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it. `past` has its records.
   const isOpen = (/** @type {string} */ step) => `/${step}`.includes(`/tool:${escaped(id)}#`) && !past.recordOf(step);

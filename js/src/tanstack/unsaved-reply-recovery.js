@@ -53,11 +53,12 @@ export function mergeUnsavedMessages(saved, logged) {
       const hasCall = (/** @type {any} */ candidate) =>
         candidate?.toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId);
       const caller = [...indexes.keys()].findLast(hasCall);
-      // `at` is the index in `merged` of the message with the call. If the log lacks it, a saved message can have it.
+      // `at` is the index in `merged` of the message with the call. That is `caller`, if the log has it. Otherwise it
+      // is a saved message, or -1 if no message has the call.
       const at = indexes.get(caller) ?? saved.findLastIndex(hasCall);
       const results = merged.slice(at + 1, endOfResults(merged, at));
-      // A saved call can have the id that the model has sent, and not that of the transcript.
-      // `asSent` removes the suffix that the transcript adds to a reused id.
+      // The result needs the id that its call has in `merged`. The transcript adds a suffix to a reused id, but a saved
+      // message can have the id as the model has sent it. `asSent` removes the suffix.
       const id = hasCall(merged[at]) ? message.toolCallId : asSent(message.toolCallId);
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {
@@ -72,7 +73,7 @@ export function mergeUnsavedMessages(saved, logged) {
 }
 
 /**
- * Returns the index of the next assistant message after `at`, or else the length of the list.
+ * Returns where the tool results of the message at `at` end: at the next assistant message, or at the end of the list.
  * @param {any[]} messages
  * @param {number} at
  */

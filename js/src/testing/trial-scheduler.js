@@ -100,6 +100,8 @@ export class TrialScheduler {
     const before = changes();
     const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
     const idleStates = states.flatMap((idle) => idle ?? []);
+    // Skip only if all of this holds: no trial is starting or stopping, the poll has found each trial idle, the number
+    // of trials is unchanged, and nothing has happened in any trial since its poll.
     const skips =
       this.#startingOrStopping === 0 &&
       idleStates.length === trials.length &&
@@ -132,7 +134,9 @@ export class TrialScheduler {
   }
 
   /**
-   * Ends a trial that is over. If the trial is idle until some time, it returns that state.
+   * Polls one trial, and ends it if it is over or stuck. If the trial is idle until some time, this returns its idle
+   * state. It returns undefined in all other cases: the trial works, or it looks stuck but `settleMs` has not passed,
+   * or it has just been ended.
    * @param {Trial} trial
    */
   async #poll(trial) {
@@ -144,7 +148,7 @@ export class TrialScheduler {
     this.#end(trial, obstacle ? { obstacle } : reportOf(trial, idle.runs).then((report) => ({ report })));
   }
 
-  /** @param {number} dueAt */
+  /** @param {number} dueAt the time to skip to, on the scale of `performance.now` */
   async #skipTo(dueAt) {
     const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
     this.#aheadMs = (await advanceClock(this.#url, ms)) - performance.now();

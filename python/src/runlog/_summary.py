@@ -80,7 +80,7 @@ class _Summaries:
         """
         execution, journal = self._execution, self._execution.journal
         begun = {*journal.attempt_counts, *journal.finished}
-        # A new summary may only come before the agent's first step, and not in a run that resumes an interrupt.
+        # A new summary may begin only if both hold: the run resumes no interrupt, and the agent has begun no step.
         may_begin = not journal.has_decisions and all(name.startswith(SUMMARY_STEP) for name in begun)
         # Later reads of the prompt, as for a framework's history, must also get the short conversation.
         execution.branch_query["summarized"] = True
@@ -98,11 +98,14 @@ class _Summaries:
             self._newest = written or self._newest
 
     async def _store(self, due: JsonObject | None, step: Step) -> JsonObject | None:
-        """The function of a summary's step. `due` is the node's `nextSummary`, if the caller has read it."""
+        """The function of a summary's step. It returns the ids of the new summary, or None if none is due.
+
+        `due` is the node's `nextSummary`. It is None if an earlier host has begun the step, and is then read here.
+        """
         if not due:
             due = (await self._read(self._limits)).get("nextSummary")
         if not due:
-            return None  # a host with a lower limit has begun this step
+            return None  # the earlier host had a lower `above_chars`, so a summary was due only there
         text = await call(functools.partial(self._write, due["messages"]), step)
         if not isinstance(text, str) or not text.strip():
             raise TypeError("the function `write` of Summarize must return a text that is not empty")
@@ -113,6 +116,7 @@ class _Summaries:
     async def _read(self, limits: JsonObject) -> JsonObject:
         """Reads the summarized conversation. With `limits`, the node also says whether a summary is due."""
         nodes, held_run = self._execution.nodes, self._execution.held_run
+        # `first_run_id` is this run. In a retry, it is the failed run whose work the retry continues.
         run_id, query = held_run.first_run_id, limits | {"summarized": True}
         if self._newest:
             # End the conversation directly after the newest summary (`atSummary`), instead of at an offset (`at`).

@@ -3,8 +3,11 @@
 A `Wait` describes one such step, and `OpenWaits` indexes the waits of a run. `_wait_polling.py` records in them what
 has happened, and `_wait_scheduler.py` ends them. All times are milliseconds on the run's clock.
 
-An inbox has "lost a race" if the agent has stopped awaiting it. It must then take no message, because nobody would get
-that message.
+While a run only waits, its host can *release* it, and another host continues it later. The `Surroundings` of a wait
+help to decide that. `conditions_of` tells the cluster which messages and children a run waits for.
+
+An inbox has "lost a race" if the agent has stopped awaiting it. It is then *unawaited*, and must take no message,
+because nobody would get that message.
 """
 
 import asyncio
@@ -93,7 +96,7 @@ class Wait:
 
     @property
     def needs_message_poll(self) -> bool:
-        """Whether the host polls for messages. For an inbox that nobody awaits, it does so only to warn."""
+        """Whether the host polls for messages. For an unawaited inbox, it polls for one, to warn that it is missed."""
         return self.takes_message or (self.is_unawaited_inbox and not self.has_missed_message)
 
     @property
@@ -111,6 +114,10 @@ class OpenWaits:
     """The waits of one run. The agent can have thousands of children, so a check of the waits does not visit each.
 
     A *call* is the wait for a child. It is *plain* if its child runs, and it is outside all steps and frameworks.
+
+    `by_name` has all waits. `_plain_calls` and `_others` split them in two, so that `representatives` can skip the
+    plain calls. `running_children` has the children to poll for: those of the plain calls, and those of the calls
+    inside steps or frameworks.
     """
 
     def __init__(self) -> None:

@@ -2,6 +2,9 @@
 
 Only then is it known whether a node keeps a text as a message. If the run stops earlier, a text stays as a partial
 reply, unless it is *provisional*: then it is withdrawn. This module decides which texts are provisional.
+
+A node is a node of the graph. Its *namespace* is its path while it runs, such as `outer:TASK_ID|inner:TASK_ID`. A graph
+is a *chat* if its state has the channel `messages`.
 """
 
 import threading
@@ -19,17 +22,17 @@ class StreamedReply:
 
     namespace: str
     message: LiveMessage
-    may_stay: bool  # whether its text can stay if the run stops before its node has finished
+    may_stay: bool  # if False, its text is provisional. If True, `_update_provisional` decides
     deltas: list[str] = field(default_factory=list)
     graph_id: str | None = None  # the id of the message in the graph. It is set when the model has finished
-    is_output: bool = False  # whether the node has no result but this text
+    is_output: bool = False  # whether the node has no result but this text. `_message_events.py` then keeps it
 
 
 class StreamedReplies:
     """The replies of running nodes, by LangChain's `run_id` of their model calls. Any thread may call this."""
 
     def __init__(self, execution: Execution, lock: threading.RLock, *, has_chat: bool) -> None:
-        """`has_chat` says whether the graph's state has the channel `messages`."""
+        """`has_chat` says whether the graph is a chat."""
         self._execution, self._lock, self._has_chat = execution, lock, has_chat
         self._replies: dict[uuid.UUID, StreamedReply] = {}
 
@@ -84,10 +87,11 @@ class StreamedReplies:
         self._update_provisional()
 
     def _mark_intermediate_replies(self, new: StreamedReply) -> None:
-        """When a model call begins, marks the replies that are intermediate work, and must go if the run stops.
+        """When a model call begins, clears `may_stay` of the replies that are intermediate work. There are two kinds:
 
-        These are the finished replies of the same node, which can be private, and all replies of parallel calls of one
-        node, also through `Send`.
+        - A finished reply in the same namespace. Its node calls a model again, so that reply can have been private.
+        - In a chat, the replies of parallel calls of one node, including the new reply. The calls can also be in
+          different tasks of that node, which LangGraph's `Send` starts.
         """
         for earlier in self._replies.values():
             has_finished = bool(earlier.graph_id)
