@@ -114,6 +114,8 @@ function transcriptColumn(view, moment, interrupts, now) {
  * Reports whether a run is a job without a conversation: it has steps or an input, but no messages. Then the panel gets
  * the room of the transcript. This looks at the whole run and not at the shown moment, so that the layout does not jump
  * while the user drags the slider.
+ *
+ * Here `live` is no flag, but the object that follows the run's newest state. Until it exists, `moment` stands in.
  * @param {RunView} view
  * @param {string | undefined} input
  */

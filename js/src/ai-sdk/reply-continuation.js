@@ -1,6 +1,9 @@
 // A reply pauses when a tool call needs the user's approval, or when the frontend runs the tool. `useChat` then posts
 // its copy of that reply, with the approvals and outputs. This file creates the run that continues the reply.
 //
+// The request comes from one of two senders: a route handler on the app's server, which sets `request.asking`, or the
+// chat transport in the frontend, which does not.
+//
 // A "row" is a message that an app has saved in its own database, with a version that grows with each save.
 import { cancellingResume } from "../client/replaced-run-cancels.js";
 import { fallback, hasCode } from "../errors.js";
@@ -85,7 +88,8 @@ export async function sendDecisions(log, request, thread) {
 }
 
 /**
- * Reports whether the run must rewrite the conversation. That needs edits that end with the posted reply.
+ * Reports whether the run must rewrite the conversation. Both must hold: the edits replace logged turns (`replaces`)
+ * or add messages, and the edited conversation ends with the posted reply.
  * @param {Plan} plan
  * @param {any} replyMessage
  */

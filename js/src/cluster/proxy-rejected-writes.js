@@ -56,7 +56,7 @@ export async function resolveRejection(rejection, isUnknown, lookUp) {
  * A probe works because a node checks the producer number before the offset.
  * @param {(init: import("./nodes.js").Init) => Promise<any>} post sends a request to the events of the run
  * @param {Record<string, string>} headers of the append
- * @param {((tail: number) => void) | undefined} onFence
+ * @param {((tail: number) => void) | undefined} onFence gets the run's new tail if the fence was stored
  * @returns {LookUp<{ tail: number }>}
  */
 export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnknown) => {

@@ -12,11 +12,11 @@ import { checkSummarize, summarizing } from "./summarize-option.js";
 /** @import { ReplayResult } from "./read-only-replay.js" */
 
 /**
- * @typedef {Object} LeftOut the open runs that the options do not select
+ * @typedef {Object} LeftOut the open runs that do not match `agent` and `prefix`, or that exceed `max`
  * @property {number} count
  * @property {RunInfo} [oldest]
  * @typedef {(run: RunInfo, onCall: () => void) => Promise<ReplayResult | undefined>} Replay calls `onCall` just before
- *   the agent. It resolves with undefined if it skips the run
+ *   the agent. It resolves with undefined for a *skipped* run: one that was selected, but has nothing to compare
  */
 
 /** This many workers read and replay runs at the same time. */
@@ -116,8 +116,8 @@ function warnOfEmptySelection({ count, oldest }) {
 }
 
 /**
- * Yields the open runs that the options select, the oldest first, with the ids of the cluster. It filters them here,
- * because a list matches a prefix only with the id of the run, and `serve` also matches it with that of the thread.
+ * Yields the open runs that the options select, the oldest first, with the ids of the cluster. As for `serve`, `prefix`
+ * may match the id of the run or that of its thread. The API's `prefix` matches only the former, so this filters here.
  * @param {Client} log
  * @param {CheckOptions & { max: number }} options
  * @param {LeftOut} leftOut is updated with the other open runs

@@ -128,8 +128,8 @@ class SourceReader {
     } catch (error) {
       this.failure = { error };
       // The source has thrown before its first event, but an earlier host has begun a reply. The run should stay open
-      // for a host that can repeat that reply. So start a replay. This host's RUN_ERROR then differs from the log,
-      // and is not appended.
+      // for a host that can repeat that reply. So start a replay: this host's RUN_ERROR then differs from the log, is
+      // not appended, and `recordSource` releases the run. For a run of `serve`, `failWithSourceError` decides instead.
       const heldRun = this.#heldRun;
       if (!this.hasEvents && this.#replays && !heldRun.served && heldRun.tail > 1) heldRun.replay();
     }

@@ -25,7 +25,7 @@ import { RunWriter } from "./run-writer.js";
  * @property {Clock} clock
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
- * @typedef {Object} Test the settings of a replay that only checks the agent's code
+ * @typedef {Object} Test the settings of a host that only checks the agent's code against the run
  * @property {number} earlierMs the most time that an earlier host has needed to call a step
  * @property {boolean} [onlyReads] the host stops before its first new work
  * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake what a released run waits for: a time, a
@@ -63,8 +63,11 @@ export class HeldRun {
    */
   wake;
   /**
-   * What this process does with the run: nothing ("idle"), or it writes events ("written"). "claimed" means that the
-   * lease serves as a lock, as for TanStack AI, and that the owner of the lock may begin to write.
+   * What this process does with the run:
+   *   - "idle": nothing.
+   *   - "claimed": the lease serves as a lock, as for TanStack AI, and the lock's owner may begin to write. Despite the
+   *     word, this has nothing to do with a claim.
+   *   - "written": it writes events.
    * @type {"idle" | "claimed" | "written"}
    */
   use = "idle";
@@ -75,7 +78,7 @@ export class HeldRun {
   keeper;
   /** Whether several clients of this process have used the run. leases.js sets it. */
   shared = false;
-  /** Whether this process has given the run up, or ended it. */
+  /** Whether this process has given the run up, or ended it. Its lease is then no longer renewed. */
   over = false;
   /** Whether the end of a serverless invocation has stopped the work. The drain in js/index.js sets it. */
   isCutOff = false;
@@ -299,6 +302,7 @@ export class HeldRun {
    */
   async giveBack(message) {
     // Set `over` in advance, which stops the renewals. Otherwise one could find the lease lost, and abort this request.
+    // If the cluster is too old, the host keeps the run, so `over` becomes false again.
     this.over = true;
     this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
       () => true,

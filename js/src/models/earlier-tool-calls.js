@@ -185,9 +185,9 @@ function stateOf(status, decision) {
 }
 
 /**
- * Gives each denied or cancelled earlier call a denial as its result. If this run may give results to earlier calls, it
- * also returns the current log position, up to which a history includes such results. A step stores that position,
- * because a new host would otherwise also see later results, and build another prompt.
+ * Gives each denied or cancelled earlier call a denial as its result. If an earlier call is due or has begun, it then
+ * returns the current log position, and otherwise undefined. A history includes the results of earlier calls up to that
+ * position. A step stores it, because a new host would otherwise also see later results, and build another prompt.
  * @param {Steps} steps
  * @param {Scope} scope
  * @returns {Promise<Position | undefined>}
@@ -216,8 +216,8 @@ export const isDeniedOrCancelled = ({ interruptState }) =>
   interruptState === "denied" || interruptState === "cancelled";
 
 /**
- * The step of a denial is always made, but it adds no result if the call has a denial already, or if its tool has
- * begun.
+ * Returns the events for the step of a denial. There are none if the call has a denial already, or if its tool has
+ * begun in this run (`toolPlaces`). That differs from `hasBegun`, which is about earlier runs.
  * @param {Steps} steps
  * @param {EarlierCall} call
  */

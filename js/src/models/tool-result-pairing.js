@@ -7,6 +7,9 @@
 //
 // `steps.toolPlaces` has the id of each call whose durable tool has begun, with the scope in which it was called.
 //
+// A call has two ids: `id` in the conversation, and `sentId`, which the library knows. A `Sender` describes the request
+// that carries a result.
+//
 // tool-result-matching.js finds the call of one result, and tool-result-storing.js stores the result.
 import { shortIdOf } from "../conversation/tool-call-ids.js";
 import { canonicalJson } from "../json.js";
@@ -28,16 +31,22 @@ export const pairingOf = perObject((/** @type {Steps} */ steps) => new ResultPai
 
 class ResultPairing {
   #steps;
-  /** @type {Map<string, TrackedCall>} */
+  /**
+   * All tracked calls, also paired and silent ones, by their reply, id, name and arguments.
+   * @type {Map<string, TrackedCall>}
+   */
   #calls = new Map();
-  /** The ids of the calls that earlier hosts have left without a result. */
+  /** The ids of the calls that earlier hosts have left without a result: a fixed copy of `callsWithoutResult`. */
   #idsLeftOpen;
   #tracksSkippedSteps = false;
 
   /** @param {Steps} steps that are ready */
   constructor(steps) {
     this.#steps = steps;
-    /** The ids of the calls without a result. The log would take another call with such an id for the same one. */
+    /**
+     * The ids of the calls that lack a result now. This is the journal's own set, and changes as the run goes on. A new
+     * call must not get such an id, because the log would take both calls for the same one.
+     */
     this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
     this.#idsLeftOpen = new Set(this.callsWithoutResult);
     // Other code of the run gets the deduplication key of a call's result through this hook.
@@ -112,6 +121,7 @@ class ResultPairing {
    */
   #trackCallsOfSkippedSteps() {
     this.#tracksSkippedSteps = true;
+    // A reply that OpenAI computes in the background counts only when it has ended.
     const calls = earlierReplies(this.#steps)
       .filter(({ background }) => !background || background.hasEnded)
       .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));
@@ -133,6 +143,7 @@ class ResultPairing {
     if (calls.length === 0) return;
     const decisions = (await this.#steps.history()).resume ?? [];
     if (decisions.length === 0) return;
+    // An empty `replyId` stands for a reply of an earlier run. A missing one would make the call silent.
     for (const earlier of calls)
       this.#track({ id: earlier.id, name: earlier.name, nameAndArgs: nameAndArgsOf(earlier), replyId: "", earlier });
   }

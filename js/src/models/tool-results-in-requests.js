@@ -48,7 +48,7 @@ export function resultsIn(inputs) {
 
 /**
  * Returns a digest of the number of tool results in a request, and of the last one. It changes with each turn of an
- * agent loop.
+ * agent loop, and is undefined for a request without results.
  * @param {SentResult[]} results
  */
 export const resultsDigestOf = async (results) =>

@@ -11,6 +11,8 @@
 // guesses from the steps that the agent calls.
 //
 // A `task` is one call of a step. For an inbox without a signal, `task.audience` is set to its `InboxConsumers`.
+// A step that only waits, for a time, a child or messages, describes that wait in `task.awaited`. A step *competes*
+// with an inbox if it was in a race, or if it waits for a child or a time, which agents often race against an inbox.
 import { LostRaceGuess, competesWithInbox } from "./lost-race-guess.js";
 import { isSettled, patchThen, tryToWin, watchConsumers } from "./promise-consumers.js";
 /** @import { Consumer, WatchedPromise } from "./promise-consumers.js" */
@@ -122,7 +124,7 @@ export class InboxConsumers {
   /**
    * Records the end of another step. If that step may have won a race against the inbox, the guessing begins.
    * @param {Task} task
-   * @param {number} [roundOfCall]
+   * @param {number} [roundOfCall] the round of the step's call. undefined for an aborted step, which has won no race
    */
   ended(task, roundOfCall) {
     const mayHaveWon = roundOfCall === this.#round && competesWithInbox(task);

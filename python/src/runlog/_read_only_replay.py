@@ -22,8 +22,9 @@ from ._records._same_name_warning import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 
-# Only so many replays run at once, each in a "slot". A slow replay probably waits for a call that the agent never
-# makes. It frees its slot when its polls are this many seconds apart, so that such waits overlap.
+# `_check.py` limits how many replays run at once: each holds a "slot". This file polls whether a replay is complete,
+# with pauses that double. When the pause exceeds this many seconds, the replay frees its slot and continues without it.
+# Such a slow replay probably waits for a step that the agent never calls, and these waits should overlap.
 _SLOT_TIME = 0.1
 _AGENT_TIMEOUT = 30.0  # for code outside steps before the end of the records
 _GRAPH = "%graph#1"  # the name of the first step record of a LangGraph graph
@@ -59,6 +60,7 @@ class ReadOnlyReplay(AppendBatcher):
         self._agent = agent
         self._is_held = (run.get("lease") or {}).get("state") == "held"  # whether a real host has the run now
         self._execution: Execution | None = None
+        """None until the host has read the run's records and has reached `_call`."""
         self.slot_freed: asyncio.Future[None] = self._held_run.loop.create_future()
         """Is done when the replay no longer counts for the limit of parallel replays."""
 

@@ -68,7 +68,7 @@ class ReopenedInterrupts:
         store = self._store
         run_id = await self._run_with_same_decisions() if self._decisions_differ() else None
         if run_id:
-            # The person has returned to an earlier decision, so undo the rollback of the run that had it.
+            # The person has returned to the decisions of `run_id`. Restore the state that this failed run had left.
             await store.commit([["bring_back", run_id]])
             restored = await ReopenedInterrupts.read(self._saver)
             return await restored._continue_or_take_back(live_events)
@@ -91,8 +91,10 @@ class ReopenedInterrupts:
         For example, `r1` raises the interrupt, `r2` replies to a new user message, and only this run has the decision.
         """
         is_about_call = interrupt_id in self._store.tool_call_interrupts
+        # The call's node may no longer wait at the newest checkpoint, because the run that raised the interrupt has
+        # invoked the graph again.
         if is_about_call and not self._state_at_interrupt.waits_for(self._execution.held_run.thread_id, interrupt_id):
-            return True  # the interrupted run can have invoked the graph again
+            return True
         # Otherwise, check whether another run lies between the one that raised it and the first one with decisions.
         return self._store.state.raised_in[interrupt_id] not in (self._last_run_before_decisions(), *self.run_ids)
 
@@ -126,7 +128,8 @@ class ReopenedInterrupts:
     async def _continue_or_take_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
         """Takes the state back to the interrupt if the decisions have changed. Otherwise the graph continues."""
         store = self._store
-        # Collect the effects of runs that are not part of the state, but only before this run has invoked the graph.
+        # An older version can have begun tools in runs that the state does not know. Add these calls to the effects,
+        # but only at this run's first invocation of the graph.
         is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
         unrecorded = dict(self._effects_outside_state()) if is_first_invocation else {}
         if self._decisions_differ():
@@ -142,6 +145,7 @@ class ReopenedInterrupts:
         return self
 
     async def _take_back(self, unrecorded_effects: dict[str, JsonObject]) -> None:
+        # `before_interrupt` has the calls that the model made before the interrupt, and whose tools have begun since.
         started_calls = {call_id: asdict(started) for call_id, started in self.calls().before_interrupt.items()}
         operations: list[Operation] = [
             ["take_back", self._last_run_before_decisions()],

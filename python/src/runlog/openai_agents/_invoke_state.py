@@ -29,9 +29,10 @@ _OWNER = "_runlog_invocation"
 
 @dataclass
 class Caller:
-    """The code that runs an agent: `invoke`, or a running tool, handoff or guardrail.
+    """The code that calls the SDK's `Runner`: the function `invoke`, or a running tool, handoff or guardrail.
 
-    It has the options of `invoke`.
+    It carries the options of `invoke`: the tools that must not run twice (`no_repeat`), the time limit of each tool
+    call (None for no limit), and whether the log stores the instructions of model calls.
     """
 
     execution: Execution
@@ -41,7 +42,7 @@ class Caller:
     may_repeat: bool = True
     """Whether a new host can run it again. That is not so inside a tool of `no_repeat`."""
     ended: bool = False
-    """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
+    """Whether this code has ended. An agent in an asyncio task can outlive its caller, and then has no more steps."""
 
 
 current_caller: ContextVar[Caller | None] = ContextVar("runlog_openai_caller", default=None)
@@ -49,7 +50,7 @@ current_caller: ContextVar[Caller | None] = ContextVar("runlog_openai_caller", d
 
 @dataclass
 class Invocation:
-    """One run of an agent, and of the agents to which it hands off."""
+    """One call of `Runner`: for an agent, and for the agents to which it hands off."""
 
     caller: Caller
     config: RunConfig
@@ -65,7 +66,7 @@ class Invocation:
 
     @property
     def execution(self) -> Execution:
-        """The run to which the steps belong."""
+        """The execution of the runlog run to which the steps belong."""
         return self.caller.execution
 
     @property

@@ -41,13 +41,14 @@ class Trial:
         self.thread_id = f"{self.prefix}thread"
         self.hosts: list[CrashingHost] = []
         self.agents: dict[str | None, Agent] = {}
-        """The agents of the newest host."""
+        """The agents of the newest host, by name. None is the key of an agent without a name."""
         self.probes: list[RunProbe] = []
         """One for each run on each host, the oldest first."""
         self.effects = Effects()
         self.points: list[CrashPoint] = []
         """The points that the first host has reached."""
         self.inputs: dict[str, JsonObject] = {}
+        """The input of each run, by run id. The report describes a child by its input."""
         self.runs: list[JsonObject] = []
         """The runs at the last check, the oldest first."""
         self._tested, self._dies_at = tested, dies_at
@@ -75,7 +76,7 @@ class Trial:
         await self._create_run(self._tested.input, self.thread_id, name_of_agent(self._tested.agent))
 
     async def work(self, run: Run, name: str | None) -> Any:
-        """Calls the agent of the living host."""
+        """Executes a run with the agent `name` of the living host. If the first host has died, it starts the second."""
         self._activity_count += 1
         async with self._starting:
             if self.hosts[-1].is_dead:
@@ -100,9 +101,10 @@ class Trial:
         return result
 
     async def check_idle(self, time_of_log: Callable[[], float]) -> float | None:
-        """Resumes open interrupts. If the trial is idle, it returns the seconds until something is due, or else None.
+        """Resumes open interrupts, and checks whether the trial is idle: none of its runs works or can begin.
 
-        A trial is idle if none of its runs works or can begin.
+        It returns None if the trial is not idle. Otherwise it returns the seconds until the next wait ends or a run
+        times out. That is infinity if nothing is due. `time_of_log` gives the cluster's time, in seconds.
         """
         if self._second_host_error:
             raise self._second_host_error
