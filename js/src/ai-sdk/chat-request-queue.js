@@ -21,12 +21,12 @@ import { replyChunks, followTake, streamOf } from "./reply-stream.js";
 /** @import { Reply } from "./reply-identity.js" */
 
 /**
- * @typedef {Object} Request
- * @property {Promise<Reply | undefined>} begun resolves when the run exists
+ * @typedef {Object} Request an entry of the queue. (The parameter of `send` is another object, which the SDK gives.)
+ * @property {Promise<Reply | undefined>} begun resolves when the run exists, or with undefined if there is no reply
  * @property {Reply} [reply] the result of `begun`
- * @property {boolean} [streams] whether the SDK writes the reply into the messages of the chat
- * @property {boolean} [isCut] whether the reply has ended because its run has taken the next user message from its
- *   inbox. That run goes on. reply-stream.js sets this
+ * @property {boolean} [streams] whether the request has had its turn, and the SDK has got the stream of its reply
+ * @property {boolean} [isCut] whether the stream ends although its run can go on: the run has taken the next user
+ *   message from its inbox, or the reply has nothing to stream. reply-stream.js sets this
  * @property {AbortController} over is aborted when the request ends, for any reason
  */
 
@@ -101,7 +101,7 @@ export class ChatRequests {
   /**
    * Streams the reply that a watcher wants to join, or else the newest reply of the thread.
    * @param {AbortSignal | undefined} signal
-   * @param {number} [endedWithinMs] for so long after its end, a reply is still streamed
+   * @param {number} [endedWithinMs] for so long after its end, a reply is still streamed. With 0, only an open one is
    */
   resume(signal, endedWithinMs = 0) {
     signal?.throwIfAborted();
@@ -158,6 +158,7 @@ export class ChatRequests {
       over.abort();
       throw error;
     }
+    // There is no reply to stream.
     over.abort();
     return null;
   }
@@ -183,6 +184,7 @@ export class ChatRequests {
     request.over.signal.addEventListener("abort", () => {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
+      // A watcher must not stream this run a second time. After a cut, it may still join the rest of the run.
       if (request.streams && !request.isCut) this.#markStreamed(request);
       void this.refreshWatchers();
     });
@@ -217,7 +219,8 @@ export class ChatRequests {
   /**
    * Cancels the run of an aborted request, but only if the user has stopped it. The SDK also aborts when it resumes a
    * second time, and when React unmounts the chat. To tell these apart, this waits one tick: by then, a second resume
-   * has been counted, and an unmount has removed the watcher.
+   * has been counted, and an unmount has removed the watcher. So the run is cancelled only if there was no second
+   * resume, and a watcher is still there. A chat without a watcher never cancels its run here.
    * @param {Request} request
    */
   async #cancelIfUserStopped({ begun }) {

@@ -8,6 +8,8 @@
 //   - `fromPage`: the earlier messages are the frontend's list. The new message follows its end, even on an older
 //     branch.
 //
+// The last message is a user message, or a reply that the frontend posts again with approvals or tool outputs.
+//
 // A *row* is a message in the app's database. *Logged* messages are UI messages that are built from the log. In the
 // examples, u1 is a user message, and a1 is its reply.
 import { isRestricted } from "../conversation/interrupts-and-decisions.js";
@@ -44,15 +46,15 @@ export function requestOf(nodes, posted, options) {
   return {
     chatId: posted.id,
     messages: [last],
-    // `shown` is the list that the frontend displays. With `fromTable`, `earlier` has the table's rows instead, so the
-    // app can pass the frontend's list in a field of the body that is also named `posted`.
+    // `shown` is the list that the frontend displays, which is usually `earlier`. With `fromTable`, `earlier` has the
+    // table's rows instead. The app can then pass the frontend's list in the body's field "posted" (`posted.posted`).
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     // `endIn` finds the logged message after which the new one follows.
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
-    // `oldChat` returns the messages that an empty thread imports.
+    // `oldChat` returns the messages that an empty thread imports. With `fromTable`, `edit` imports them instead.
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast(post, trusted)],
     // `edit` returns the conversation that the thread shall have: the logged messages, with the rows that they lack.
-    // `rewrite` has the current branch, and can turn a changed conversation into a new branch.
+    // `rewrite` is the current branch as a `BranchRewrite`, which can turn a changed conversation into a new branch.
     async edit(logged, thread, rewrite) {
       checkAgainstLog(post, logged, thread, trusted);
       if (!fromTable) return logged;
@@ -63,7 +65,8 @@ export function requestOf(nodes, posted, options) {
       if (!mayImportRows(post)) return kept;
       // `missing` has the rows that the thread lacks, by their ids.
       const missing = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
-      // An approval must stay on the branch of its interrupt. So rows are copied for a reply only if the log lacks it.
+      // Before a user message, any missing row causes an import. Before a reply, rows are imported only if the log
+      // lacks that reply: an import can begin a new branch, but an approval must stay on the branch of its interrupt.
       const needsImport = isReply ? missing.has(last.id) : missing.size > 0;
       if (!needsImport) return kept;
       if (isReply) missing.delete(last.id);
@@ -131,8 +134,8 @@ function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
 }
 
 /**
- * Reports whether missing rows may be copied into the thread. They may not if an old tab continues a reply, and the
- * table has later turns. Then no run starts either.
+ * Reports whether missing rows may be copied into the thread. It is false if there are no earlier rows. It is also
+ * false if an old tab continues a reply after which the table has later turns. In that case no run starts either.
  * @param {Post} post
  */
 function mayImportRows({ earlier, last, later }) {

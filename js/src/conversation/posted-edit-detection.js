@@ -26,6 +26,7 @@ export function cutOf(list, state, rules) {
   // `edited` has the logged messages after changes that the app has made itself, as with `setMessages`.
   const { newest, edited = newest.logged, isDeleted } = state;
   const returnPoint = list.sending.length > 0 ? returnPointOf(list, state, rules) : undefined;
+  // `end` is undefined unless the user has gone back. `parent` is the newest branch unless the point names another.
   const { parent = newest, end } = returnPoint ?? {};
   // Usually the whole conversation stays. If the user has gone back, it stays up to that turn. An empty thread imports
   // the earlier messages of the list (`oldChat`) instead, unless it is empty because it was deleted.
@@ -70,6 +71,7 @@ const textOf = (/** @type {Json} */ { content }) =>
 function returnPointOf(list, state, { removesTurns }) {
   const { newest, followed } = state;
   if (removesTurns === "never") return undefined;
+  // Without `followed`, no branch was found to go back to, and the result is undefined.
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
   // With "ifShown", the list removes only turns of the `shown` branch. That branch is missing while the frontend's last
@@ -78,6 +80,8 @@ function returnPointOf(list, state, { removesTurns }) {
   // If the log has a message that is being sent, `editIndexIn` finds the position by its id, and no guess is needed.
   const isLocatedById =
     hasMessage(newest.logged, list.sending.at(-1)?.id) || editIndexIn(newest.logged, list) !== undefined;
+  // No return point is needed if any of these holds: the frontend has been shown no user message, an id gives the
+  // position, or the frontend has only missed a reply.
   if (!shown?.logged.some(isUser) || isLocatedById || hasMissedReply(list, shown, state)) return undefined;
   return pointAfterEarlierTurns(list, shown, state);
 }
@@ -93,7 +97,7 @@ function returnPointOf(list, state, { removesTurns }) {
  */
 function pointAfterEarlierTurns(list, shown, { newest, followed }) {
   const lastUserMessage = list.earlier.findLast(isUser);
-  // Without an earlier user message, the user has gone back to the start.
+  // Without an earlier user message, the user has gone back to the start of the newest branch (no `parent`).
   if (!lastUserMessage) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
   // Prefer the shown branch. If that lacks the last earlier turn (`endIn` finds none), take the branch that has it.
   const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
@@ -115,6 +119,7 @@ function hasMissedReply({ sending }, shown, { thread, newest }) {
   // are in `sending`. So the list lacks a reply if `sending` has a logged user message like Q1. That is either:
   //   - the last user message of the shown branch, anywhere before the last message of `sending`, or
   //   - the last user message of the newest branch, directly before the last message of `sending`.
+  // The second comparison is also true if both of its messages are missing.
   const resendsUserMessage = hasMessage(sending.slice(0, -1), userMessage.id);
   const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === sending.at(-2)?.id;
   if (!resendsUserMessage && !followsNewestUserMessage) return false;

@@ -23,14 +23,14 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
  * @typedef {Object} List what a frontend has posted. The functions hide its format
  * @property {Json[]} sending the messages at its end, which the user is sending now
  * @property {Json[]} earlier the messages before them
- * @property {Json[]} [resume]
+ * @property {Json[]} [resume] the user's decisions on interrupts
  * @property {string} [shownRunId] the last run that the frontend has got
  * @property {(queued: Json) => "same" | "edited" | "resent"} compare compares the last message with its copy in the
  *   queue. "resent" means the same content, but another id for the reply
  * @property {(logged: Json[]) => number | undefined} endIn finds the end of the list in some logged messages, and
  *   returns the index after it. It returns undefined if they lack that turn
- * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns its AG-UI tool messages
- *   for open calls
+ * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns the list's results for
+ *   the open tool calls of a branch, as AG-UI messages. `caller` is the logged message with the call
  * @property {() => Json[]} [oldChat] returns the messages of `earlier` that an empty thread imports
  */
 
@@ -51,9 +51,9 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
  * @property {V} newest the branch of the thread's newest run
  * @property {V} [shown] the branch that this frontend has loaded
  * @property {V} [followed] the branch that has the end of the list, if it had to be searched for
- * @property {Json[]} [edited] the logged messages after the changes of `setMessages`, or with the rows of an app's
- *   table
- * @property {boolean} [isDeleted]
+ * @property {Json[]} [edited] the logged messages after the app's own changes: those that it has made with the SDK's
+ *   `setMessages`, or the messages that it has added from its database
+ * @property {boolean} [isDeleted] whether the thread is empty because it was deleted. It then imports no `oldChat`
  * @property {Json[]} [calls] the tool history of the branch
  */
 
@@ -63,8 +63,8 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
  * @property {string} [repeats] the run that already has what the list sends. Then no other run starts
  * @property {Queued[]} unqueued the queued runs to cancel, oldest first. After that, the list needs a new plan
  * @property {V} parent the branch that the run continues or changes
- * @property {Json[]} before the conversation before the new messages. Those that stay are the objects of
- *   `parent.logged`
+ * @property {Json[]} before the conversation before the new messages. An unchanged message is the same object as in
+ *   `parent.logged`, so `===` finds it
  * @property {Json[]} results the results of the frontend's tools that the run brings
  * @property {Json[]} added the new messages
  * @property {boolean} replaces whether the newest branch loses turns. Their runs and interrupts are cancelled
@@ -99,6 +99,7 @@ export function planOf(list, state, rules) {
     .filter(({ caller, result }) => before.includes(caller) && maySendResult(result, parent, state, rules))
     .map(({ result }) => result);
 
+  // The rules dismiss either all interrupts, or only those that the list has a decision for.
   const isDismissed = (/** @type {Json} */ entry) =>
     rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === entry.interruptId);
   return {

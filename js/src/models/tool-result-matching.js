@@ -2,7 +2,8 @@
 // repeat ids or give none, and libraries invent and drop them. So the name and the arguments count, too.
 //
 // A "silent" model call is one that stays out of the conversation. So do its tool calls. "The library" is the
-// provider's SDK that sends the requests.
+// provider's SDK that sends the requests. A tool call can have two ids: `id` in the conversation, and `sentId`, which
+// the library knows. `sent` is a result in a request, and `sent.id` the id of the call that the result names.
 import { asSent } from "../conversation/tool-call-ids.js";
 import { nameAndArgsOf } from "./tool-results-in-requests.js";
 /** @import { SentResult } from "./tool-results-in-requests.js" */
@@ -31,8 +32,8 @@ import { nameAndArgsOf } from "./tool-results-in-requests.js";
  */
 
 /**
- * Returns the call to which a result belongs. It returns undefined if that call is paired already, or if the result
- * fits the calls of several replies.
+ * Returns the call to which a result belongs. It returns undefined in three cases: no call fits, the call has got its
+ * result already (`isPaired`), or it is ambiguous which call is meant.
  * @param {TrackedCall[]} calls
  * @param {SentResult} sent
  * @param {string | undefined} loggedId the result's id, shortened as the log stores it
@@ -72,12 +73,14 @@ function findCallOfOldResult(calls, sent, { hasSameId, hasSameArgs }) {
 function findCallOfNewResult(calls, sent, { hasSameId, hasSameArgs }, sender) {
   const isIdMissing = (/** @type {TrackedCall} */ call) => !sent.id || !call.sentId;
   let candidates = calls.filter((call) => hasSameId(call) || (hasSameArgs(call) && isIdMissing(call)));
+  // Narrow the candidates, with the strongest sign first. `preferring` never removes the last candidate.
   candidates = preferring(candidates, hasSameId);
   candidates = preferring(candidates, hasSameArgs);
   candidates = preferring(candidates, (call) => isSilentCall(call) === sender.isSilent);
   candidates = candidates.filter((call) => !call.isPaired && !retriesRequestOf(call, sender));
   // The library cannot have run the calls of a model step that this host has skipped.
   candidates = preferring(candidates, (call) => call.isDelivered === true);
+  // Of equal calls in one reply, the first gets the result. Calls of different replies are ambiguous.
   const [first] = candidates;
   return candidates.every(({ replyId }) => replyId === first.replyId) ? first : undefined;
 }

@@ -39,15 +39,18 @@ export class Journal {
    * last step, and one more for each time that a host has released the run since then.
    */
   #leasesWithoutTakeover = 1;
-  /** Whether the step records are read, including those of the earlier runs, if there are any. */
+  /** Whether nothing is left to fetch: the run's own records are read, and the earlier runs are known or not needed. */
   #complete = false;
   /** Whether this host has seen the run's input, so that `resumes` is reliable. */
   #knowsInput;
   /** How often the run was released because a serverless invocation ran out of time, since its last finished step. */
   cutOffs = 0;
-  /** Whether the cluster has step records. */
+  /**
+   * Whether the cluster's version supports step records. It is set by a successful read, or by a claim that has no
+   * records to read. So it also means that the run's own records are loaded. The earlier runs can still be missing.
+   */
   clusterHasRecords = false;
-  /** Whether the run has a step record. */
+  /** Whether this run or a retried run has a record about a step, or this run has one about a release. */
   hasRecords = false;
   /** When the first page of records came, as `performance.now` gives it. The duration of a replay counts from here. */
   firstPageAt = 0;
@@ -124,6 +127,7 @@ export class Journal {
    * earlier runs that the conversation lacks.
    */
   async read() {
+    // One pass is enough, unless the node gives no usable list of the earlier runs.
     for (let tries = 1; !this.#complete; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
       // The list of the earlier runs can be missing. It is not needed if no run has resumed these interrupts before.
@@ -154,8 +158,8 @@ export class Journal {
    */
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#heldRun;
-    // The node can join a start record and its outcome into one row. A replay that only reads must get them apart,
-    // because it stops at `tail`, which can lie between the two.
+    // The node can join a start record and its outcome into one row. `onlyReads` marks a check that replays a run
+    // without its lease. That check must get the two apart, because it stops at `tail`, which can lie between them.
     const joined = !test?.onlyReads;
     const pages = [];
     /** @type {any} */
@@ -172,8 +176,9 @@ export class Journal {
     if (!this.clusterHasRecords) this.#addPages(pages);
     this.earlier = new EarlierRunSteps(earlier ?? []);
     this.clusterHasRecords = true;
-    // The node finds the earlier runs by the decisions in RUN_STARTED, so its list counts only if the log is not empty.
-    // An older node sends no list. That matters only for a run that resumes an interrupt.
+    // Both must hold:
+    // - The log is not empty (`tail > 0`), because the node finds the earlier runs by the decisions in RUN_STARTED.
+    // - The node has sent the list, which an older node does not, or the run resumes no interrupt and needs none.
     this.#complete = tail > 0 && (earlier !== undefined || !this.resumes);
   }
 
@@ -224,6 +229,7 @@ export class Journal {
     // The outcome of a tool refers to one event, its TOOL_CALL_RESULT. Other outcomes give the number in `emitted`.
     const referredEvents = record.result ? 1 : (record.emitted ?? 0);
     for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
+    // An `interrupted` outcome only says that a step which must not repeat was cut off. That is no progress.
     if (record.interrupted) return;
     // The run has made progress, so the counts of takeovers and cut-offs start again.
     // The epoch counts the run's leases, but the cluster can have added a multiple of `epochsPerCycle` to it.

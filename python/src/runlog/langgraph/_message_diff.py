@@ -5,6 +5,7 @@ once. So `MessageTracker` keeps a copy of every message that it has seen, and co
 
 A *channel* is a key of a graph's state. The *chat* is the channel `messages` of the outermost graph. A *hidden* message
 is one that readers have not got, such as a draft. A `Correction` edits or removes a message that readers have.
+Readers also see some messages outside the chat, such as those of a *subagent*: for example, an agent in a tool.
 
 A `VisibleMessage` is a copy of what readers see of a message: its role, text and tool calls. A `Key` is the id of a
 message, or Python's `id()` of a dictionary or tuple that has none. A *namespace* is the path of a running subgraph,
@@ -102,7 +103,9 @@ class MessageTracker:
     def __init__(self, subgraphs: Subgraphs, hidden_messages: HiddenMessages) -> None:
         self._subgraphs, self._hidden_messages = subgraphs, hidden_messages
         self._entries: dict[Key, _Entry] = {}
-        self._converted: set[Key] = set()  # messages without an id whose converted copy was found
+        # A node can write a dictionary without an id, which LangGraph converts into a message with a new id. This set
+        # has the keys of the dictionaries whose converted message `unwritten` has found.
+        self._converted: set[Key] = set()
 
     def __contains__(self, message: object) -> bool:
         return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
@@ -123,7 +126,8 @@ class MessageTracker:
                 entry.is_in_chat |= is_chat and is_checkpoint
                 has_user_message |= entry.is_in_chat and entry.visible.role == "user"
                 visible[key] = entry.visible
-            # A subgraph that gets a user message of the chat may write the reply. That changes how it is shown.
+            # A subgraph with a user message of the chat in its own channel `messages` may write the reply. That
+            # changes how it is shown. `is` excludes lists that `_channels` has found under other keys.
             if has_user_message and value is values.get("messages"):
                 self._subgraphs.record_user_message(namespace)
             if visible:
@@ -190,7 +194,7 @@ class MessageTracker:
         old, new = self._entries[write.key], write.entry
         is_subagents_text = self._is_text_of_subagent(old)
 
-        # The node moves a hidden message, or the final text of a subagent, into the chat.
+        # The node moves a hidden message, or the final text of a subagent, into the chat. It is new there.
         if new.is_in_chat and (self._is_hidden(old) or (is_subagents_text and write.is_last)):
             changes.new.append(WrittenMessage(write.message, new.channel, new.is_in_chat))
             if is_text(old.visible):  # remove the subagent's copy of the text
@@ -243,7 +247,11 @@ class MessageTracker:
         return None
 
     def current_call(self, call_id: str, edit: JsonObject | None) -> Correction | None:
-        """Returns a correction that sets the newest tool call with an id to the graph's version, or to `edit`."""
+        """Returns a correction that sets the newest tool call with an id to the graph's version, or to `edit`.
+
+        The correction finds the call in the transcript by its id, so `before` and `after` are the same. The result is
+        None if the call is unknown or hidden.
+        """
         for entry in reversed(self._entries.values()):
             if call := next((call for call in entry.visible.calls if call.id == call_id), None):
                 if self._is_hidden(entry):
@@ -251,7 +259,7 @@ class MessageTracker:
                 if edit:
                     call = call._replace(name=edit["name"], arguments=text_of(edit["args"] or {}))
                 only_this = entry.visible._replace(calls=(call,))
-                # The message is found by its content. Only a correction of a user message needs an `id`.
+                # Only a correction of a user message needs the message's `id`.
                 return Correction(id="", before=only_this, later=0, after=only_this)
         return None
 
@@ -280,7 +288,8 @@ class MessageTracker:
         equal = [
             known for known, entry in self._entries.items() if entry.visible == before and not self._is_hidden(entry)
         ]
-        # The transcript is searched by content, so count the equal messages after this one. Only those with ids count.
+        # The transcript is searched by content, so count the equal messages after this one. A dictionary without an id
+        # (an int key) is left out: it can have a second entry, under the id of its converted message.
         later = sum(isinstance(later_key, str) for later_key in equal[equal.index(key) + 1 :])
         if message is None:
             return Correction(str(key), before, later, None)

@@ -27,9 +27,9 @@ from ._record_format import Operation, RecordFormat
 from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
 from ._state_rollback_history import StateHistory
 
-# For how many turns of the event loop the last writes of a superstep wait for its checkpoint, to share its append.
-# LangGraph does no I/O between the two, and needs fewer turns. It does not say when no checkpoint follows, so the wait
-# needs a limit.
+# A superstep is one round of a graph: its nodes write their results, and then LangGraph stores a checkpoint. The last
+# writes wait this many turns of the event loop for the checkpoint, to share its append. LangGraph does no I/O between
+# the two, and needs fewer turns. It does not say when no checkpoint follows, so the wait needs a limit.
 _TURNS_TO_CHECKPOINT = 12
 
 
@@ -83,8 +83,8 @@ class StateStore:
         """Computes the state from the records of the branch. Only the first call does anything.
 
         An interrupt is open again if the run that resumed it has failed. For example, `r1` raises an interrupt, and
-        `r2` resumes it and fails. This run continues `r1`, too, so `r2` is its *sibling*, outside its branch. It then
-        also loads the records of `r2`, because it must know which tools have run there.
+        `r2` resumes it and fails. This run continues `r1`, too, so `r2` is its *sibling*, outside its branch. The
+        load then includes the records of `r2`, because this run must know which tools have run there.
         """
         async with self._lock:
             if self.lineage:
@@ -95,6 +95,7 @@ class StateStore:
             self.own_runs = lineage.own_runs
             chain = lineage.of_branch()
             self._build(chain)
+            # Look for a sibling only if this run has decisions, and none of `own_runs` has stored state yet.
             has_stored_nothing = self.own_runs.isdisjoint(chain)
             if has_stored_nothing and self.decisions():
                 sibling_chain = await FailedResumes(self.execution, lineage, self.state.raised_in).sibling_of(chain)
@@ -139,7 +140,10 @@ class StateStore:
         counters: Sequence[CounterUpdate] = (),
         expects_checkpoint: bool = False,
     ) -> None:
-        """Stores operations and events in one append, and applies the operations. `Commit` explains the arguments.
+        """Stores operations and events in one append, and applies the operations.
+
+        `record` is the step record of a tool that carries the operations. `corrections` edit messages that readers
+        already have. `counters` are those of LangChain's call limit middleware.
 
         With `expects_checkpoint`, the append waits briefly so that the next checkpoint can share it. The append
         continues if the caller is cancelled, because later records could not be decoded without this one.
@@ -227,12 +231,12 @@ class StateStore:
         for run_id, records in chain.items():
             for record in records:
                 self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
-            # The next record continues the numbers of this run's earlier hosts, or links to the last other run.
+            # Prepare the next record that this host stores: its number, and its link to the previous run.
             count = sum(1 for record in records if encoded_operations(record))
             if run_id == self.execution.held_run.run_id:
-                self._record_count = count
+                self._record_count = count  # the numbers continue after those of earlier hosts
             else:
-                self._previous_run = RunLink(run_id, count)
+                self._previous_run = RunLink(run_id, count)  # the last other run of the chain wins
 
     def _apply(self, record: JsonObject, run_id: str) -> None:
         encoded = encoded_operations(record)

@@ -1,7 +1,7 @@
 """Handles the texts of models that their graph nodes have not saved in a message, such as the output of a guardrail.
 
 Readers have got such an *unsaved reply* while it streamed. It may be internal, but it may also be the graph's result.
-Its end event gets a mark in its metadata. A *real* reply is a text without that mark. What follows depends on the run:
+Its end event gets a mark in its metadata. A *real* reply is a text without that mark. There are three cases:
 
 - As soon as the graph has a real reply, the unsaved one is *withdrawn*: events remove it from the transcript.
 - If the run fails or is cancelled before the graph ends, its host withdraws it, too. Without a host, it stays.
@@ -45,8 +45,9 @@ class UnsavedReplies:
     def __init__(self, execution: Execution, own_runs: Collection[str]) -> None:
         """`own_runs` has the run, and the failed runs that it retries."""
         self._execution, self._own_runs = execution, own_runs
-        self._published_ids: list[str] = []  # the unsaved replies that this run has not withdrawn yet
-        self._has_any = False  # whether this run, or one that it retries, has published an unsaved reply
+        self._published_ids: list[str] = []  # this run's unsaved replies, until `withdrawals` takes them
+        # Whether one of `own_runs` has published an unsaved reply. Unlike the list, it stays set after a withdrawal.
+        self._has_any = False
 
     async def take_over(self) -> None:
         """Loads the unsaved replies of earlier hosts. A retry republishes the ones that the failure has withdrawn.
@@ -75,7 +76,7 @@ class UnsavedReplies:
         return [text for text in self._own_texts(await self._read_transcript()) if text["id"] not in cut_off]
 
     def end(self, message: LiveMessage, *, has_reply: bool) -> list[JsonObject]:
-        """Returns the event that ends an unsaved reply. It withdraws the text if the graph has another reply."""
+        """Returns the event that ends an unsaved reply. With `has_reply` (a real one), it withdraws the text."""
         if message.started and has_reply:
             self._execution.provisional_texts.ids.add(message.id)  # a stop before the append withdraws it, too
         elif message.started:
@@ -102,7 +103,7 @@ class UnsavedReplies:
     async def finish(self) -> list[Correction]:
         """At the graph's end, withdraws the remaining unsaved replies if there is a real reply.
 
-        A reply of an earlier run cannot be withdrawn, so this returns corrections that remove those.
+        This run cannot withdraw the replies of the failed runs that it retries. It returns corrections for those.
         """
         execution = self._execution
         corrections = []
@@ -126,9 +127,9 @@ class UnsavedReplies:
         self._execution.provisional_texts.ids.add(message_id)
 
     async def _publish_again(self, published: set[str]) -> None:
-        """Republishes the unsaved replies of the retried runs.
+        """Republishes the unsaved replies of the retried runs, except those whose content is in `published`.
 
-        A retry skips finished graph nodes, and would lose them.
+        A retry skips finished graph nodes, and would lose these replies. Each new content is added to `published`.
         """
         execution = self._execution
         for run_id in execution.branch["runIds"]:
@@ -154,6 +155,7 @@ class UnsavedReplies:
 
     async def _read_transcript(self) -> list[JsonObject]:
         held_run = self._execution.held_run
+        # A retry reads the whole branch, which includes the failed runs. Without a scope, it is only this run.
         scope = "branch" if held_run.is_retry else None
         path = run_path(held_run.run_id, "/transcript")
         transcript = await self._execution.nodes.read(path, scope=scope, retry_timeout=held_run.retry_timeout)

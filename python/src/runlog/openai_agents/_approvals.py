@@ -57,7 +57,7 @@ class Approvals:
                 "agent": self._agent.name,
                 "ids": [request.interrupt_id for request in requests],
                 "state": dump_state(state),
-                "late": self._steering.inserted,  # the user messages that arrived while the agent ran
+                "late": self._steering.inserted,  # user messages that were inserted while the agent ran
                 **self._context_changes.dump(),
             }
 
@@ -99,17 +99,19 @@ class Approvals:
         if not any(message["role"] == "assistant" for message in later_messages):
             return False
         yet_to_run = [decision for decision in self._decisions.values() if is_due(self._execution, decision)]
+        # `is_due` holds only for an approved call that has no result, or a denial from an earlier run.
         for decision in yet_to_run:
-            if result_of(self._execution, decision):  # the only result that such a call can have is a denial
+            if result_of(self._execution, decision):  # so this result is a denial
                 raise self._execution.fail(outdated_error(decision.id))
         return not yet_to_run
 
     async def require_approved_calls(self) -> None:
-        """Makes the run fail at its end if an approved call of the agent's tools has not run.
+        """Registers checks for the end of the run. They fail it if an approved call of the agent's tools has not run.
 
-        A later `invoke` can still run these calls.
+        The checks wait until then because a later `invoke` can still run these calls.
         """
         decisions = [*self._decisions.values()]
+        # `remaining` has the paused turns that this run brings decisions for, and that no `resume` has taken yet.
         for turn in await self._execution.singleton(PausedTurns).remaining():
             decisions += [decision for decision in turn.decisions.values() if self._has_tool_of(decision)]
         checks = [functools.partial(check_performed, self._execution, decision) for decision in decisions]
@@ -146,8 +148,8 @@ class Approvals:
         approval = None if decision is None else approval_of(decision)
         earlier_tool = self._execution.journal.earlier_steps.tool(request.call_id)
         if earlier_tool and earlier_tool.outcome and not (approval and approval.approved):
-            # A failed run has resumed the same interrupt, and has already begun the tool. Approve the call: its step
-            # will only return the outcome of that run.
+            # An earlier run has resumed the same interrupt, and the tool's step has ended there. Approve the call
+            # even without an approval in this run: the step only returns the stored outcome.
             return Approval(True)
         return approval
 

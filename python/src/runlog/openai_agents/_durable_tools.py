@@ -10,8 +10,11 @@ The step stores the call's `Outcome`: its output, and what it has changed in the
 An output is held back if a guardrail can still replace it, or if the tool has paused: it runs an agent that waits for
 an approval. An inner agent is one that runs inside a tool.
 
-An `invocation` is one call of the SDK's `Runner`. Its `caller` is the code that has made that call, and has the options
-of runlog's `invoke`. Its `delayed_events` publishes a held output later. Only the top-level agent has that object.
+An `invocation` is one call of the SDK's `Runner`. Two of its fields matter here:
+
+- `caller` describes who has called `Runner`: runlog's public function `invoke`, or a tool, a handoff or a guardrail.
+  It has the user's options `no_repeat` and `tool_timeout`, and `ended` says that the calling code has ended.
+- `delayed_events` publishes a held output later. It is None for an inner agent.
 """
 
 import copy
@@ -41,6 +44,7 @@ _CANCEL_TIME = 2.0
 def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
     """Returns a copy of a tool whose calls and guardrails are steps."""
 
+    # The SDK calls this function for each call of the tool. It is not runlog's public `invoke`.
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
         context.agent, context.run_config = invocation.agent, invocation.config  # the tool gets the user's objects
         # An inner agent can outlive the tool that has started it. No step can begin there, so just call the tool.
@@ -82,7 +86,7 @@ class _Call:
         self._sdk_state = ToolCallState(tool, context)
         self._has_run_here = False
         self._output: Any = None  # the original object, if the tool has run on this host
-        self._record: JsonObject = {}  # the step record, if an earlier host has stored it
+        self._record: JsonObject = {}  # `recall` copies the record of a replayed step into it
 
     async def perform(self) -> Any:
         """Runs or replays the tool's step, and returns the output for the SDK."""
@@ -113,6 +117,7 @@ class _Call:
             if text is None:
                 raise
             skip_output_schema(self._context)
+            # An inner agent's step value is a whole outcome (see the table in the module's docstring).
             return text if invocation.is_top_level else {"output": text}
 
     def _timeout(self) -> float | None:
@@ -137,6 +142,7 @@ class _Call:
 
         if attempt.is_given_up:
             return None  # the step no longer waits for this attempt, for example after a timeout
+        # On this host, `perform` gives the SDK the first original output, and not a copy restored from JSON.
         if not self._has_run_here:
             self._has_run_here = True
             self._output = output
