@@ -3,7 +3,7 @@
 // if earlier messages were edited. If it is a reply, reply-continuation.js continues that turn.
 //
 // "Logged" messages are UI messages built from the log, and "shown" messages are those of the frontend. A "row" is a
-// message that an app has saved in its own database table.
+// message that an app has saved in its own database table. A run's input copies the rows that the log lacks.
 import { cancelRunsBeforeEdit, cancellingResume, cancelReplacedInQueue } from "../client/replaced-run-cancels.js";
 import { branchPointAfter } from "../cluster/branch-search.js";
 import { readThread } from "../cluster/thread-and-branch-reads.js";
@@ -90,6 +90,7 @@ async function sendUserMessage(log, request, knownThread) {
   runId ??= await (editsQueue
     ? editQueued(log, request, thread, plan)
     : startTurn(log, request, thread, plan, canQueue));
+  // Only `editQueued` can return no id. It has then cancelled queued runs.
   if (!runId) return sendUserMessage(log, request); // the queue has changed, so plan again
   // After an edit, the replaced runs may still be open. They are cancelled only if the app has chosen the `onBusy` mode
   // "interrupt". A repeated request cancels them, too, because the first request may have failed at this point.
@@ -99,7 +100,8 @@ async function sendUserMessage(log, request, knownThread) {
 }
 
 /**
- * Replaces a user message that still waits in the queue.
+ * Replaces a user message that still waits in the queue. Usually this only cancels the replaced runs, and returns
+ * undefined: the caller must then plan again. It returns an id if the edit has got its run at once.
  * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>}
  */
 function editQueued(log, request, thread, { unqueued }) {
@@ -138,7 +140,8 @@ async function startTurn(log, request, thread, { parent, before, results, added,
   // If the previous message is a reply that the log lacks, it is a row. The frontend can have outputs for it, too.
   if (previous?.role === "assistant" && !parent.logged.includes(previous))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, previous), thread));
-  // A plain new message waits in the queue. A replacement, or a cluster without queues, needs a fixed parent run.
+  // A plain new message waits in the queue. A replacement, or a cluster without queues, needs a fixed parent run: the
+  // last one of the branch. `branchPoint`, if there is one, is used instead of both.
   const appended =
     canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(parent.branch);
   return ask(

@@ -35,8 +35,8 @@ export class EditedCalls {
    * Returns options of `streamText` whose messages have the edited calls.
    * It fails the run if it cannot apply an edit.
    * @param {any} options
-   * @param {ApprovedCall[]} calls
-   * @param {ApprovedCall[]} due those that the run has not executed yet
+   * @param {ApprovedCall[]} calls all calls that the run has approved
+   * @param {ApprovedCall[]} due the part of `calls` that the run has not executed yet
    */
   async apply(options, calls, due) {
     const name = options.messages === undefined ? "prompt" : "messages";

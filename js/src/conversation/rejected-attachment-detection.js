@@ -2,13 +2,15 @@
 // model calls of earlier runs, which attachments later prompts must leave out. Providers have no common error code for
 // this, so it guesses from the status and the text of each error. The Python package has the same rules:
 //
-// 1. Each rejected prompt counts as a failure of its most likely attachments (the suspects), and a reply resets the
-//    count. After one to four failures, prompts leave the attachment out. If prompts still fail, the next most likely
-//    attachments are left out, too.
+// 1. Each run with a rejected prompt counts as one failure of its most likely attachments (the suspects), and a reply
+//    resets the count. After one to four failures, prompts leave the attachment out. If prompts still fail, the next
+//    most likely attachments are left out, too.
 // 2. An attachment stays out for good if the error blamed an attachment, and prompts without it no longer get that
 //    error. Otherwise the attachment is sent again after two runs with replies, as a last try.
 // 3. If a prompt without any attachments fails with the same error, they were not the cause, and are sent again at
 //    once.
+//
+// In the code, an attachment is a `File`. "This model" is the model that will get the new prompt.
 import { mostLikelyOf, explainsError, isQuoted } from "./attachment-suspects.js";
 import { matcherOf } from "./prompt-attachment-matching.js";
 /** @import { Json } from "../types.js" */
@@ -21,9 +23,9 @@ import { matcherOf } from "./prompt-attachment-matching.js";
  * @property {Json} part
  * @property {string} name the short hash under which step records list it
  * @property {number} failures how many runs have failed with it as a suspect since it was last accepted
- * @property {boolean} [anyModelHasReplied] to a prompt with it
- * @property {boolean} [thisModelHasReplied] to a prompt with it
- * @property {boolean} [isAccepted] a whole run of this model has worked with it
+ * @property {boolean} [anyModelHasReplied] some model has replied to a prompt with it
+ * @property {boolean} [thisModelHasReplied] this model has replied to a prompt with it, even if that run failed later
+ * @property {boolean} [isAccepted] this model has replied to a prompt with it, in a run that had no failure against it
  * @property {boolean} [isLastTry] it has come back by rule 2
  * @property {Rejection} [rejection] is set while prompts leave it out
  */
@@ -33,7 +35,7 @@ import { matcherOf } from "./prompt-attachment-matching.js";
  * @property {Call[]} allCalls its model calls. `isAnswered` says that the model has replied. `reason` is the error's
  *   text without numbers and ids. `blames` says what it points to: "attachment", "size" (the prompt is too
  *   large), "setting" (another part of the request) or "unknown". It is empty if no attachment can be the cause
- * @property {Call[]} calls those that count for "this model", which is the model that will get the new prompt
+ * @property {Call[]} calls the part of `allCalls` that counts for this model
  * @property {number} end the index of its last message
  */
 
@@ -69,6 +71,7 @@ export class AttachmentVerdicts {
 
   /** @param {EarlierRun} run the next run */
   applyRun(run) {
+    // A turn is identified by the index of its user message.
     const turn = this.#messages.findLastIndex(({ role }, index) => index <= run.end && role === "user");
     const files = this.files.filter(({ messageIndex }) => messageIndex <= run.end);
     // An attachment is left out only from the next user message on. So a retry of the same turn has sent it again.
@@ -129,10 +132,10 @@ export class AttachmentVerdicts {
 
   /**
    * Handles an error that persists although the file was left out. Nothing changes if a run has worked since then.
-   * Otherwise:
-   *   - If the prompt fails without any suspect, the file was not the cause, and is sent again (rule 3).
-   *   - If no other suspect explains the error, the file may be innocent, so it gets its last try later (rule 2).
-   *     A suspect explains an error if it is new to the model, or if the error quotes its link.
+   * Otherwise the first of these cases applies:
+   *   - The run has failed without any suspect. Then the file was not the cause, and is sent again (rule 3).
+   *   - None of the run's suspects explains the error. Then the file may be innocent, so it gets its last try later
+   *     (rule 2). A suspect explains an error if it is new to the model, or if the error quotes its link.
    * @param {File} file
    * @param {Rejection} rejection
    * @param {Suspect[]} suspects
@@ -194,6 +197,8 @@ export class AttachmentVerdicts {
 function findFailureAgainst(file, calls, isFollowedByReply) {
   const candidates = isFollowedByReply ? calls.slice(-1) : calls;
   const failedCall = candidates.findLast(({ blames }) => blames);
+  // A file that was accepted before, and has got a reply in this run, too, is suspected only if the error blames an
+  // attachment.
   const keepsWorking = file.isAccepted && calls.some(({ isAnswered }) => isAnswered);
   if (keepsWorking && failedCall?.blames !== "attachment") return undefined;
   return failedCall;

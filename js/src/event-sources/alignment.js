@@ -156,10 +156,12 @@ export class Alignment {
   async #matchEmptyDelta(sent) {
     for (;;) {
       if (this.#missing.length > 0) return this.#addMissing(sent);
+      // The log has more that the replay must match, and nothing can be inserted before it. So drop the delta.
       if (this.#unmatched.hasRequired) return;
       const stored = await this.#readStored(sent);
       if (!stored) return this.#addMissing(sent);
       const isEmptyDelta = stored.kind === "delta" && stored.text === "";
+      // If the log has the same empty delta, the two match.
       if (isEmptyDelta && stored.key === sent.key && stored.event.type === sent.event.type) return;
     }
   }
@@ -187,7 +189,8 @@ export class Alignment {
   }
 
   /**
-   * Reads the next stored event into `#unmatched`, and returns it. It returns undefined at the end of the log.
+   * Reads the next stored event into `#unmatched`, and returns it. It returns undefined if there is nothing more to
+   * compare with: the log has ended, or events wait in `#missing`, and so all later ones must follow them.
    * @param {ParsedEvent} sent the event of the replay, for an error
    */
   async #readStored(sent) {

@@ -24,11 +24,11 @@ import { inputsOf } from "./run-input.js";
  */
 
 /**
- * A replay gives the agent as long to call a step as earlier hosts have needed. That time includes their sleeps, so it
- * is limited to this.
+ * The agent gets about as much time to call a recorded step as the earlier host has needed. That host's time includes
+ * its sleeps, so at most this much of it counts.
  */
 const maxEarlierHostMs = 10_000;
-/** How long an agent may stay in code outside steps before the end of the records. */
+/** How long the whole replay may take. It ends an agent that stays in code outside steps. */
 const maxIdleMs = 30_000;
 /** How often the replay is checked for its end. */
 const pollMs = 100;
@@ -58,6 +58,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, onCa
   /** @type {Timer | undefined} */
   let timer;
 
+  // `_start` calls this before the agent, to get the fields of the agent's argument. `steps` has the run's records.
   const readContext = async (/** @type {Steps} */ steps) => {
     // Skip a run without step records. Its agent may return events, and would then do real work.
     if (!steps.used) throw new RunlogError("released", "the run has no steps");
@@ -77,6 +78,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, onCa
 
   const { runId, done } = log._start(heldRun, agent, { signal }, readContext);
   const { error } = await done.finally(() => clearInterval(timer));
+  // If the agent was called, its error belongs to the result. Otherwise the run was skipped, or could not be read.
   if (replayedSteps) return problemsOf(runId, run, replayedSteps, error);
   const isSkipped = !error || hasCode(error, "released", "run_not_found", "run_deleted");
   return isSkipped ? undefined : Promise.reject(error);
@@ -90,6 +92,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, onCa
 function stopAtEndOfRecords(heldRun, steps) {
   const deadline = performance.now() + maxIdleMs;
   return setInterval(() => {
+    // `missing` names the first recorded step that the agent has not called yet.
     const hasCalledAllSteps = steps.missing === undefined;
     if (hasCalledAllSteps || performance.now() > deadline)
       heldRun.stop(new RunlogError("released", "the check is over"));
@@ -100,7 +103,7 @@ function stopAtEndOfRecords(heldRun, steps) {
  * @param {string} runId as the program knows it
  * @param {RunInfo} run
  * @param {Steps} steps after the replay
- * @param {unknown} error with which the replay has ended
+ * @param {unknown} error with which the replay has ended. It is undefined if the replay was only stopped
  * @returns {ReplayResult}
  */
 function problemsOf(runId, run, { missing, reordered }, error) {
@@ -115,7 +118,7 @@ function problemsOf(runId, run, { missing, reordered }, error) {
 /**
  * Returns the message for a recorded step that the agent has not called.
  * @param {string} step
- * @param {unknown} error
+ * @param {unknown} error undefined if the agent has not thrown, and so its time has run out
  */
 function messageOf(step, error) {
   if (hasCode(error, "steps_diverged", "context_lost")) return error.message;

@@ -63,7 +63,8 @@ export class RunWriter {
   }
 
   /**
-   * Writes those events that the log lacks. `exact` is false if their offsets are not known because of a replay.
+   * Writes those events that the log lacks. If `exact` is true, the events end just before the offset `tail`. During a
+   * replay it is false, because the log can have them already, and can divide their texts differently.
    * @param {string[]} events
    * @returns {Promise<{ tail: number, exact: boolean }>}
    */
@@ -72,7 +73,7 @@ export class RunWriter {
   }
 
   /**
-   * Writes all events in one append, or none of them.
+   * Writes all events in one append, or none of them. Unlike `append`, it never compares them with the log.
    * @param {string[]} events
    */
   appendWhole(events) {
@@ -192,12 +193,13 @@ export class RunWriter {
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
     // `patienceMs` is how long the append is retried. A lease does not expire during an outage of the cluster, so this
     // host may still have the run afterwards. A run that a claim has assigned (`served`) therefore retries forever. A
-    // run of `record` has a timeout, because its caller waits.
+    // run that the client's method `record` writes has a timeout, because the caller of that method waits.
     const patienceMs = this.#run.served ? Infinity : this.#run.leaseMs + this.#run.takeoverMs + 10_000;
     const sentAt = performance.now();
-    // A firewall can block this append while the renewals of the lease get through. Detecting that takes `blockedMs`.
-    // So the time for which renewals have succeeded since `sentAt` extends the retries, up to a limit. Giving up
-    // earlier would not help: another host would only repeat the step.
+    // A firewall can block this append while the renewals of the lease get through. The client detects that only after
+    // `blockedMs`, which can be longer than `patienceMs`. So the retries are extended by the time for which renewals
+    // have succeeded since `sentAt`, up to a limit. Giving up earlier would not help: another host would only repeat
+    // the step.
     const extraMs = () => Math.min(Math.max(this.#confirmedAt() - sentAt, 0), 2 * blockedMs);
     const advance = (/** @type {number} */ tail) => {
       this.#sequence++;

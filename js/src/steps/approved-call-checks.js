@@ -15,13 +15,14 @@ import { warnOnce } from "../warnings.js";
 
 /**
  * @typedef {Object} ApprovedCall a call that the run has approved, and whose tool has no result yet
- * @property {string} id in the conversation
+ * @property {string} id the call's id in the conversation
  * @property {string} name
  * @property {string} arguments as the approver saw them
- * @property {Array<{ name: string, arguments: string }>} logged the tool calls with this id in the conversation
+ * @property {Array<{ name: string, arguments: string }>} logged the conversation's own versions of the call, which can
+ *   differ from what the approver saw
  * @property {Json} interrupt
- * @property {unknown} [editedArgs]
- * @property {boolean} isClosed whether the conversation lacks the call, or has a denial as its result
+ * @property {unknown} [editedArgs] the arguments that the approver wants instead
+ * @property {boolean} isClosed whether the call cannot run: the conversation lacks it, or has a denial as its result
  */
 
 /** @typedef {Parameters<typeof resolutionOf>[1]} ResumingRun its `resume` has the decisions */
@@ -46,8 +47,8 @@ export class ApprovedCalls {
    */
   #expected = new Map();
   /**
-   * The ids of the calls that `check` need not examine: they have a step, or the browser or the host's own code
-   * executes them. The adapters add these ids.
+   * The ids of the calls that `check` takes as done, even if they are in `#expected`: they have a step, or the browser
+   * or the host's own code executes them. The adapters add these ids.
    * @type {Set<string>}
    */
   settled = new Set();

@@ -89,14 +89,14 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
  * run if `chat` has its tool or its decision. It is settled when `chat` has executed it, or has left it to the browser
  * or to other middleware. The caller must call `ended` after `chat` has returned.
  * @param {ApprovedCalls} approved the run's checker of approved calls
- * @param {ApprovedCall[]} calls the approved calls to track
- * @param {ApprovedCall[]} resumed those whose decisions `chat` gets
+ * @param {ApprovedCall[]} calls all calls that the run has approved
+ * @param {ApprovedCall[]} resumed the part of `calls` whose decisions this call of `chat` gets
  * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
  */
 export function approvalTracker(approved, calls, resumed, given = []) {
-  // The calls that `chat` can still settle. Until its first model call, these are all resumed calls.
+  // The calls that `chat` can still settle: all resumed calls until its first model call, and none after that.
   let open = resumed;
-  // `approved.expect` records that a call must be executed before the run completes. `settle` records that it was.
+  // `approved.expect` makes the run fail at its end if the call was not executed. `settle` exempts a call from that.
   const expect = (/** @type {Json[]} */ tools) => {
     for (const call of calls)
       if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
@@ -123,8 +123,8 @@ export function approvalTracker(approved, calls, resumed, given = []) {
       settle(open.filter(({ interrupt }) => resultIds.includes(idInChatOf(interrupt))));
     },
     /**
-     * Settles the calls that are still open when `chat` ends without an error. Calls are open only if `chat` has ended
-     * before its first model call, which middleware or an interrupt does on purpose.
+     * If `chat` has ended without an error before its first model call, this settles all resumed calls. Middleware or
+     * an interrupt has then ended it on purpose. After a model call, `open` is empty, and this does nothing.
      */
     ended: () => settle(open),
   };

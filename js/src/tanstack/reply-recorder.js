@@ -23,7 +23,7 @@ export class ReplyRecorder {
   /** The order of reasoning, texts and tool calls, which the transcript does not keep. */
   #layout = new ReplyLayout();
   /**
-   * The metadata of the END of each message with text.
+   * The ids of the messages with text, each with the metadata of its END. That is undefined before the END has come.
    * @type {Map<string, object | undefined>}
    */
   #texts = new Map();

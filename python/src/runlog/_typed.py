@@ -3,6 +3,8 @@
 The JSON of a pydantic model has all its fields, so it loses `model_fields_set`. A run therefore also stores which
 fields were not set, and the receiver restores that. For an input, this description is in the run's metadata, under the
 key UNSET.
+
+The file also has `RunId`, a run's id that remembers its TypedAgent, so that the result can be read with its type.
 """
 
 import hashlib
@@ -60,14 +62,20 @@ class TypedAgent(Generic[Input, Result]):
 
 
 class RunId(str, Generic[Result]):
-    """The id of a run of a TypedAgent, or of a retry. `Client.result` finds the type of the result in it."""
+    """The id of a run, as a `str` with further attributes. It has two uses.
+
+    For a run of a TypedAgent, `Client.result` finds the type of the result in `agent`. And `Client.retry` reports in
+    the other two attributes what the retry of a failed run has left out.
+    """
 
     agent: TypedAgent[Any, Result]
     """It is missing if `retry` was called with a plain string as the id."""
     passed_run_ids: tuple[str, ...] = ()
     """The later runs of the thread that a retry with `force` has skipped. Send their messages again."""
     kept_failures: tuple[str, ...] = ()
-    """Up to 100 steps whose failures the retry keeps, because they may have lost a race or may have been handled.
+    """Up to 100 failed steps that the retry does not run again: it replays their errors.
+
+    Such a step may have lost a race, or the agent may have handled its error, for example with a fallback.
 
     The option `retry_kept` runs them again. The names are listed only for a credential with the permission `write`.
     """
@@ -154,7 +162,8 @@ def result_to_json(result: Any, agent: AnyAgent | None) -> Any:
     """Returns the JSON of a result. It rejects one that would arrive as another value."""
     location = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
     data = _to_json_at(result, location)
-    if isinstance(agent, TypedAgent):  # if it does not fit, whoever reads it with this type gets the error
+    if isinstance(agent, TypedAgent):
+        # JSON that does not fit the declared type is no error here. Whoever reads it with that type gets the error.
         check_arrival(result, data, agent._result, location, must_fit=False)
     return data
 

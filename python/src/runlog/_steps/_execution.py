@@ -59,7 +59,10 @@ class Execution:
         self.branch_query: JsonObject = {"head": held_run.first_run_id}
         """The request parameters that select the messages of `branch` as a prompt."""
         self.has_result_by_call_id = journal.has_result_by_call_id
-        """Whether a tool call has its result. It has the calls in the events of this run and of those it retries."""
+        """Whether a tool call has its result. The keys are the calls in the events of this run and of those it retries.
+
+        So False means a call that is still open, and a missing key means a call that none of these runs has made.
+        """
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
@@ -80,11 +83,14 @@ class Execution:
         self.integrations: dict[object, Any] = {}
         """The state that each integration keeps for the whole run."""
         self.has_unreplayed_graph = journal.has_graph
-        """Whether the run has a graph's records whose end the agent has not reached. LangGraph's `invoke` clears it."""
-        self.cannot_check_graph = False
-        """Whether a check may end although `has_unreplayed_graph` is still set.
+        """Whether the log has records of a graph, and the agent has not yet got to their end.
 
-        That is so if the check has stopped at a new step before the graph, or if the user's code runs the graph itself.
+        LangGraph's `invoke` clears it. While it is set, a check goes on, unless `cannot_check_graph` is set, too.
+        """
+        self.cannot_check_graph = False
+        """Whether a check has no way to reach the end of the graph's records, and so need not wait for that.
+
+        There are two causes: the check has stopped at a new step, or the user's code runs the graph itself.
         """
 
         # The steps.
@@ -176,11 +182,13 @@ class Execution:
     async def wait_until_step_may_begin(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns when a new step may begin. In a check it never returns, because a check runs no steps.
 
-        During a drain, a step inside a running step may begin. Any other step is left to the next host. For that,
-        `cut_off` abandons the caller's part of a framework, such as a node of a graph. If it returns False, that part
-        must finish, and so the step begins. The default is the `cut_off` of the current framework.
+        During a drain, a step inside a running step may begin. Any other step should be left to the next host. So this
+        calls `cut_off`, by default that of the current framework, which tries to abandon the caller's part of the
+        framework, such as a node of a graph. True means that it has done so, and the step does not begin. False means
+        that the part must finish on this host, and the step begins.
         """
         if self.held_run.is_read_only:
+            # The check stops at this new step, so it will not reach a graph that comes after it.
             self.cannot_check_graph = True
             await asyncio.wait([self.held_run.stopped])
             raise asyncio.CancelledError

@@ -98,6 +98,7 @@ class LiveEvents(BaseCallbackHandler):
         if isinstance(generation, ChatGeneration):
             ensure_call_ids(generation.message)
             if reply := self._replies.get(run_id):
+                # Despite its name, `graph_id` identifies no graph. It is the id that the message has in the graph.
                 reply.graph_id = generation.message.id
             elif self._subgraphs.has_chat:  # the call has not streamed to readers, so its reply is hidden
                 self._hide(self._hidden_calls.pop(run_id, ""), generation.message)
@@ -146,7 +147,10 @@ class LiveEvents(BaseCallbackHandler):
         self._replies.restart(run_id)
 
     def withdraw(self, namespace: str = "") -> None:
-        """Withdraws the text of a node that has not finished, or of all nodes."""
+        """Withdraws the text of a node that has not finished.
+
+        `namespace` is the node's namespace, or a part of it such as its task id. The default selects all nodes.
+        """
         for reply in self._replies.take(namespace):
             reply.message.withdraw()
 
@@ -209,14 +213,15 @@ class LiveEvents(BaseCallbackHandler):
         `has_interrupted` says that the call has paused for an interrupt before.
         """
         with self._lock:
-            # The correction finds the call by its id, and sets it to what its tool gets now. So `before` and `after`
-            # are the same: the message with only this call.
+            # `correction.before` is the call's message, reduced to this call, with the arguments that the tool gets
+            # now. It equals `after`: the call is found in the transcript by its id, and needs no old arguments.
             correction = self._tracker.current_call(call_id, edit)
         text, published = _newest_call(self._execution.branch["messages"], call_id)
         if not correction or not published:
             return []
         if has_interrupted:
-            # The tool may interrupt again. Messages are found by their text, so use the transcript's current text.
+            # The tool may interrupt again. A correction finds its message by the text, too, and the graph's text can
+            # differ from that of the transcript. So use the latter.
             visible = correction.before._replace(text=text)
             correction = correction._replace(before=visible, after=visible)
         [call] = correction.before.calls

@@ -2,6 +2,9 @@
 
 `SDK.require` makes the import fail if a name is missing that all supported versions have. Names that only newer
 versions have are read with a default, and setting them has no effect on older versions.
+
+A "state" is the SDK's `RunState`, from which it continues after a pause for approvals. A "run" is here one call of the
+SDK's runner, and not a run of runlog.
 """
 
 import functools
@@ -83,7 +86,7 @@ def agent_of_tool(tool: object) -> Any:
 
 
 def function_of(tool: FunctionTool) -> object:
-    """Returns the function whose closure has the user's function."""
+    """Returns the SDK's wrapper of a tool's function. The user's own function is in the closure of that wrapper."""
     return getattr(tool.on_invoke_tool, "_invoke_tool_impl", tool.on_invoke_tool)
 
 
@@ -95,7 +98,7 @@ def validation_changes(tool: FunctionTool, arguments: dict[str, Any]) -> bool:
 
 
 def output_schema_of(tool: FunctionTool) -> dict[str, Any]:
-    """Returns the options of `ItemHelpers.tool_call_output_item` for a tool with an output schema, otherwise none."""
+    """Returns the options that `ItemHelpers.tool_call_output_item` needs for a tool's output schema, or else `{}`."""
     schema = getattr(tool, "output_json_schema", None)
     return {"output_json_schema": schema, "output_type_adapter": tool._output_type_adapter} if schema else {}
 
@@ -116,7 +119,10 @@ def set_custom_data(context: ToolContext[Any], data: Any) -> None:
 
 
 def turn_decision(event: object) -> object:
-    """Returns what `Model.with_turn_decision` has added to the last event of a stream, or None."""
+    """Returns the model's decision on whether the agent's turn ends, or None if it has made none.
+
+    `Model.with_turn_decision` adds it to the last event of a stream.
+    """
     return getattr(event, "_agents_control", None)
 
 
@@ -141,7 +147,10 @@ def set_last_agent(result: RunResult, agent: Agent[Any]) -> None:
 
 
 def set_first_agent(result: RunResultBase, agent: Agent[Any]) -> None:
-    """Sets the agent from which a result's state finds all others. It stores only the approvals of those agents."""
+    """Sets the agent from which a result's state finds all other agents.
+
+    The state stores only the approvals of the agents that it finds.
+    """
     result._starting_agent_for_state = agent
     if state := getattr(result, "_state", None):  # a streamed result has one
         state._starting_agent = agent
@@ -179,7 +188,10 @@ def replace_open_calls(state: RunState[Any], tool: Callable[[Any], Any], handoff
 
 
 def inner_results(state: RunState[Any]) -> dict[str, Any]:
-    """Returns what the SDK keeps for each call in the last reply of a state: the result of an agent, or None."""
+    """Returns, for each tool call in the last reply of a state, the result of the agent that runs inside that tool.
+
+    The value is None if the SDK keeps no such result, as for a plain tool.
+    """
     response, scope = state._last_processed_response, state._agent_tool_state_scope_id
     calls = [run.tool_call for run in response.functions] if response else []
     return {call.call_id: tool_state.peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
@@ -199,7 +211,7 @@ def set_usage(state: RunState[Any], usage: Usage) -> None:
 chunk_reader: ContextVar[Callable[[Any], None] | None] = ContextVar("runlog_chunk_reader", default=None)
 """A function that watches the streams of Chat Completions. It gets None when a stream starts, and then each chunk.
 
-The SDK makes `response.completed` of any end of such a stream. Only the chunks show whether the reply is whole.
+The SDK reports `response.completed` however such a stream ends. Only the chunks show whether the reply is whole.
 """
 
 
