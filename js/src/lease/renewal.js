@@ -73,9 +73,9 @@ export class LeaseRenewer {
   }
 
   /**
-   * Reports whether a serverless platform has ended the incoming request in which a run was renewed. The only sign is
-   * that the timer no longer fires. The request of a renewal is retried for one lease time, and its last attempt can
-   * take a further quarter. So after 1.5 times the lease time, the next timer is overdue.
+   * Reports whether this renewer has stopped for good. A serverless platform can end all timers when the invocation
+   * that set them is over. The only sign is that the timer no longer fires. A renewal is retried for one lease time,
+   * and its last attempt can take a further quarter. So 1.5 lease times after `#due`, a live renewer has a new timer.
    * @param {HeldRun} heldRun
    */
   hasEnded(heldRun) {

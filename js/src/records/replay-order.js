@@ -8,6 +8,9 @@
 //
 // The step machinery calls `call` when the code calls a step. For the result, it calls `stored` if an earlier host has
 // stored it, or `live` if this host has just done so.
+//
+// Two different things are called optional. An *optional step* is in the recorded order, but the replay does not wait
+// for its call (see `#isOptional`). An *optional result* comes from a failed run, outside that order (see `stored`).
 import { afterTurn, quickTurns } from "../platform/timers.js";
 import { RecordedModelCalls, isModelCall } from "./dropped-model-calls.js";
 import { MissingCallTimer } from "./missing-call-timer.js";
@@ -33,7 +36,9 @@ export class ReplayOrder {
   #onReplayed;
 
   // What the earlier hosts have done.
+  /** The calls and the results in their recorded order. A step with a result has two entries. */
   #entries;
+  /** The steps to which the entries point. The replay marks each as `called`, and as `passed` at its result. */
   #stepsByName;
 
   // How far the replay has come.
@@ -231,7 +236,11 @@ export class ReplayOrder {
     return undefined;
   }
 
-  /** @param {Recorded} step */
+  /**
+   * Reports whether the replay goes on without the call of a step. One reason is enough: a callback of a stream may
+   * have called it (`step.optional`), it is a model call whose prompt has changed, or `mayOmit` allows it.
+   * @param {Recorded} step
+   */
   #isOptional(step) {
     return step.optional || this.replies.isDropped(step.name) || this.#mayOmit(step.name);
   }

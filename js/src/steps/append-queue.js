@@ -32,6 +32,7 @@ export class Outbox {
   #pacingTicket;
   /** Whether this host has made a start record. */
   hasBegun = false;
+  /** The start records from `defer` that wait for the next append. Unlike `#unsent`, they are not in the queue. */
   #deferred;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
@@ -70,8 +71,8 @@ export class Outbox {
   }
 
   /**
-   * Returns the deferred start records, for the last append of a host. It returns none while an earlier start record is
-   * in flight: if that one were never stored, the log would have only the later ones.
+   * Takes the deferred start records, not `#unsent`, for the last append of a host. It returns none while an earlier
+   * start record is in flight: if that one were never stored, the log would have only the later ones.
    */
   takeUnsent() {
     return this.#deferred.takeForLastAppend();
@@ -172,6 +173,7 @@ export class Outbox {
     let stored = false;
     this.stream({ event: checkOneAppend([event])[0], source, onStored: () => (stored = true) });
     await this.#queueEnd;
+    // Either the log has refused the event, or the run has stopped.
     if (!stored) throw source.refused ?? this.#heldRun.signal.reason;
   }
 

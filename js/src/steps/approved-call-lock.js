@@ -7,7 +7,7 @@ import { escaped } from "./step-names.js";
 
 /**
  * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} Execution the outcome of a tool, as TanStack's
- *   step `execute` stores it. `question` is an interrupt
+ *   step `execute` stores it. `question` is set instead of `output` if the tool has asked for more input
  */
 
 /**
@@ -81,8 +81,9 @@ export class ApprovedCallLock {
     for (const { step: name = "" } of past.records) {
       const prefix = name.slice(0, name.lastIndexOf("/") + 1);
       const record = past.recordOf(name);
-      // A model can reuse the id for a new call, whose record is not the approved call's. Skip a record if this run has
-      // itself made a call with this id (`hasCall`), and a model call comes before the record in the same scope.
+      // A model can reuse the approved call's id for a new call, whose record must be skipped. A record counts as that
+      // of a new call if both hold: this run has itself made a call with this id (`hasCall`), and the first model call
+      // of the record's scope has ended before the record.
       const isNewCall = this.#steps.hasCall(id) && endedSteps.has(`${prefix}model#1`);
       endedSteps.add(name);
       if (!record || isNewCall) continue;

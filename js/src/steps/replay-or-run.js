@@ -57,7 +57,7 @@ export class StepPerformer {
     // New work needs the run's concurrency slot, which the run may have given up while it waited for a child.
     await slot.take();
     scope.throwIfStopped();
-    // The step was called by a failed attempt of its outer step, which has been retried since.
+    // Abandon the step if a failed attempt of its outer step has called it, and the outer step has been retried since.
     if (scope.ended === "retried") throw new Abandoned();
 
     // Choose among the cases at the top of this file. An outcome in `start.past` can only be that of an earlier run.
@@ -78,7 +78,8 @@ export class StepPerformer {
    * @param {(isFailure: boolean, outcome: unknown) => void} settle
    */
   replay(task, record, settle) {
-    // Consume the earlier run's step for this tool call, as `#earlierStepOf` does when the step is performed.
+    // An earlier run's step counts only for the first use of a tool call id, since a model can reuse the id for a new
+    // call. This replay is such a use, so `takeTool` removes that step.
     if (task.callId !== undefined) this.#parts.journal.earlier.takeTool(task.callId);
     // `order` calls this function when the outcome is next in the recorded order of the scope's calls and results.
     task.scope.order.stored(
@@ -99,7 +100,8 @@ export class StepPerformer {
 
   /**
    * Returns the step of an earlier run that this one continues, if any. A tool call that this run has made itself
-   * continues nothing, even if the model has reused the id of an earlier call.
+   * continues nothing, even if the model has reused the id of an earlier call. For a tool, it also removes the earlier
+   * step from the journal, so that the next use of the id does not find it.
    * @param {Task} task
    */
   #earlierStepOf({ name, callId, scope }) {
@@ -159,7 +161,8 @@ export class StepPerformer {
     const { name, scope, call } = task;
     const { outbox } = this.#parts;
     if (scope.past.attemptsOf(name) === 0) await outbox.storeBegin(name, begin); // an earlier run has begun it
-    // `call` makes the interruption the result of the tool call, too. With `answered`, that call has a result already.
+    // With `call`, the interruption also becomes the result of the tool call. Leave it out if the conversation has a
+    // result for that call already (`answered`).
     const record = await storeInterruption(outbox, { name, call: earlier?.answered ? undefined : call });
     await scope.order.live();
     return this.#restoreOutcome(task, record);

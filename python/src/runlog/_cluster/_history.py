@@ -16,7 +16,10 @@ _RUNS_PER_THREAD = 1 << 32  # the higher bits of a cursor's ordinal count other 
 
 
 async def read_history(nodes: Nodes, thread_id: str, turns: int | None, before: str | None) -> JsonObject:
-    """Returns the branch of the newest run that is not queued or skipped."""
+    """Returns the messages and interrupts on the branch of the newest run that is not queued or skipped.
+
+    `turns` limits the result to a page. Here, `before` is the `nextCursor` of the previous page of messages.
+    """
     thread, run_id = await _read_newest_run(nodes, thread_id)
     if run_id is None:
         return {"messages": [], "interrupts": []}
@@ -35,7 +38,7 @@ async def read_state(nodes: Nodes, thread_id: str) -> object:
 
 
 async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> JsonObject:
-    """Returns the transcript of a run's branch, up to the run's user message."""
+    """Returns the transcript of a run's branch up to the run's first event (`at=1`), which has its user message."""
     return await nodes.read(run_path(run_id, "/transcript"), {"at": 1, "scope": "branch"}, **query)
 
 
@@ -78,7 +81,7 @@ async def read_first_messages(nodes: Nodes, thread_id: str, retry_timeout: float
 
 
 async def has_deleted_runs(nodes: Nodes, thread_id: str, retry_timeout: float) -> bool:
-    """Reports whether a run before the open runs of a thread was deleted or purged.
+    """Reports whether a run of a thread was deleted or purged. Only the runs before its oldest open run count.
 
     The ordinal of such a run is not used again. So this compares how many runs were created with how many are listed.
     """
@@ -114,7 +117,7 @@ def _is_queued_or_skipped(run: JsonObject) -> bool:
 def _interrupts_on_page(
     interrupts: list[JsonObject], messages: list[JsonObject], *, is_newest: bool
 ) -> list[JsonObject]:
-    """Leaves out the interrupts about tool calls of other pages. The newest page has all open interrupts."""
+    """Leaves out the interrupts about tool calls of other pages of messages. The newest page keeps all open ones."""
     calls = {call["id"] for message in messages for call in message.get("toolCalls") or ()}
 
     def belongs(entry: JsonObject) -> bool:

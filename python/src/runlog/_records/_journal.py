@@ -10,6 +10,8 @@ One field of a step record tells its kind, and holds the step's name:
 - `step`: the step has ended. This record is its outcome: a value, an error, or `interrupted`.
 - `cancelled`: the agent has cancelled the step.
 
+A `shown` record belongs to no step. It has a key for some events outside steps, so that no host appends them twice.
+
 A name is a path: `outer#1/inner#2` is the second call of `inner` in the function of `outer`. Its scope prefix is
 `outer#1/`. A step named `tool:…` executes a tool call.
 
@@ -29,9 +31,9 @@ from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
 
-# Placeholder offsets for the records and tool calls of retried runs. Both sort before all offsets of this run.
-# `_is_call_of_this_run` is true if a tool call starts before its step begins. The records sort first, so it is false
-# for a tool that a retried run has begun.
+# The records and tool calls of retried runs have no offset in this run, so they get these, which precede all real ones.
+# A tool that a retried run has begun thus has its `begin` (-2) before its TOOL_CALL_START (-1). In that order,
+# `_is_call_of_this_run` does not mistake the tool call for one of this run.
 _RETRIED_RECORD_OFFSET = -2
 _RETRIED_CALL_OFFSET = -1
 
@@ -85,7 +87,7 @@ class Journal:
     instruction_digests: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
     published_keys: set[str] = field(default_factory=set)
-    """The keys of the `shown` records. Each says that some events outside steps are in the log already."""
+    """The keys of the `shown` records."""
 
     # What has happened to the earlier hosts.
     takeovers: int = 0
@@ -135,7 +137,10 @@ class Journal:
             self.has_result_by_call_id.setdefault(call_id, call_id in read.retried_results)
 
     def add_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
-        """Records the tool calls that have started or have got their results."""
+        """Records the tool calls that have started or have got their results.
+
+        The default `offset` is for events that this host appends itself: they come after all that it has read.
+        """
         for event in events:
             kind, call_id = event.get("type"), str(event.get("toolCallId"))
             if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
@@ -166,7 +171,7 @@ class Journal:
             self.retry_times[name] = record.get("until") or 0
             self._last_failed_attempts[name] = self.attempt_counts[name]
             self._reset_inside(f"{name}/")
-        elif name:
+        elif name:  # a `step` record. A record that belongs to no step has an empty name
             self.finished[name] = record
         return name
 

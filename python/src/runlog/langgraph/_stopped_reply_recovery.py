@@ -32,7 +32,7 @@ async def stopped_replies(
 ) -> list[JsonObject]:
     """Returns the partial replies in the AG-UI `conversation` that the state's messages lack, the newest first."""
     partial_replies: list[JsonObject] = []
-    # A host can die while several graph nodes stream texts in parallel. These are their ids. None counts as a reply.
+    # For each stopped run: the ids of the texts that streamed in parallel when its host died. They are no replies.
     parallel_texts_by_run: dict[str, set[str]] = {}
     for message, run_id in _replies_after_state(store, conversation, in_state):
         if run_id not in parallel_texts_by_run:
@@ -55,13 +55,15 @@ def _replies_after_state(
     last_reply_in_state = _last_reply(in_state)
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
-            return  # the graph has got this message as input, with all replies that were missing before it
+            # The graph has got this message as input, together with all replies that were missing before it.
+            return
         if message["role"] != "assistant" or is_unsaved_reply(message):
             continue
         if last_reply_in_state is not None and is_same_reply(message, last_reply_in_state):
             return
         if is_from_worker(message):
             continue
+        # Only the messages of runs whose records the store has loaded (`run_ids`) count.
         if run_id := writing_run_of(message, store.run_ids):
             yield _Reply(message, run_id)
 

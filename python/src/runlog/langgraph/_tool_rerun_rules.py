@@ -4,7 +4,9 @@ After the failure, a person can decide on the interrupt again, and differently. 
 step with the same idempotency key, or the graph only gets its old outcome.
 
 A *call key* identifies a tool call in the graph's state: `NAMESPACE CALL_ID CHECKSUM COUNT`. The checksum covers the
-tool's name and arguments. In all functions, `repeat` is false for a tool that the user has listed in `no_repeat`.
+tool's name and arguments, and the count tells equal calls of one graph node apart.
+
+In all functions, `repeat` is false for a tool that the user has listed in `no_repeat`.
 """
 
 from collections.abc import Sequence
@@ -30,7 +32,10 @@ class _DecisionChange(NamedTuple):
         return bool(self.interrupt_ids) and are_equal(self.old, self.new)
 
     def was_denied(self, *, repeat: bool) -> bool:
-        """Returns whether all old decisions were clear denials. Without `repeat`, a plain `false` is not enough."""
+        """Returns whether the last attempt had interrupts, and all decisions on them were clear denials.
+
+        If `repeat` is false, a plain `false` is no clear denial, because it can choose between two actions.
+        """
         return bool(self.interrupt_ids) and all(forbids_effect(decision, repeat=repeat) for decision in self.old)
 
     def approves_all(self) -> bool:
@@ -51,7 +56,9 @@ class StartedCall:
     call: str | None = None
     """The call key during the last attempt. Older versions have not stored it."""
     result: StoredValue | None = None
+    """What the last attempt has given the graph. None if it has given nothing, for example because it was cut off."""
     error: str | None = None
+    """The error of the last attempt, if that has failed without giving the graph a result."""
     has_graph: bool = False
     """Whether a graph has run inside the call."""
     context: list[StoredValue] = field(default_factory=list)

@@ -48,10 +48,11 @@ def prepare_request(run: Run[Any], request: Any, content: bytes) -> PreparedRequ
 
 
 def is_poll_without_step(run: Run[Any], request: Any, parsed: ModelRequest) -> bool:
-    """Returns whether a request is a poll that is first sent without a step of its own.
+    """Returns whether the transport must send a poll without a step, to see if the background response is finished.
 
-    That is so for a poll inside another step. If it were stored, a retry of that step would replay "in_progress"
-    forever. If the poll finds the response finished, it is sent again as a step.
+    That is so if all of these hold: the poll is inside another step, it asks for no stream, and no earlier poll has
+    found the response finished (`hasEnded`). If such a poll were stored, a retry of the outer step would replay
+    "in_progress" forever. If the poll finds the response finished, the transport sends it again as a step.
     """
     if not parsed.polled_response or parsed.polled_response.get("hasEnded"):
         return False
@@ -90,4 +91,5 @@ def _with_body(request: Any, body: JsonObject) -> PreparedRequest:
 
 def _is_in_step(run: Run[Any]) -> bool:
     """Returns whether the code that sends the request runs inside a step."""
+    # This `run` is `contextvars.Context.run`: it looks up the current attempt in the context of that code.
     return bool(context_of_caller().run(run._execution.scopes.attempt))

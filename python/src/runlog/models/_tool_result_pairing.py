@@ -3,6 +3,9 @@
 Normally the step of a durable tool writes its result to the conversation. A tool that is not durable has no step, and
 a durable tool cannot always identify its tool call. But the library sends each result to the model in a later request,
 from which it can be copied. A model call is "silent" if it is kept out of the conversation, like one inside a tool.
+
+A tool call has two ids: `id` in the conversation, and `sent_id` from the provider, which can be missing. So results are
+also matched by the call's *fingerprint*, a text of its name and arguments. A call `is_paired` once its result is found.
 """
 
 import json
@@ -25,6 +28,7 @@ class ResultPairing:
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
         self._calls: dict[tuple[str | None, str, str], TrackedCall] = {}  # by reply id, id and fingerprint
+        # The stored replies of earlier hosts, until `_track_calls_of_skipped_steps` adds their calls to `_calls`.
         self._untracked_replies = earlier_replies(execution.journal)
 
     def expect(self, new_reader: ApiFormat, stored: StoredReply, request_position: str | None) -> None:
@@ -36,7 +40,7 @@ class ResultPairing:
         for call in _calls_in(new_reader, stored):
             tracked = self._track(call)
             tracked.request_position = request_position
-            tracked.is_delivered = True
+            tracked.is_delivered = True  # `match_new_result` prefers the calls that the library has received
 
     async def store_results(self, results: list[SentResult], *, is_silent: bool) -> None:
         """Stores those tool results of a request that the conversation lacks."""

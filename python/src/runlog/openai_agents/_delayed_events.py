@@ -28,7 +28,10 @@ _WITHHELD = '{"status":"withheld"}'  # the result of a call whose output no guar
 
 
 class DelayedEvents:
-    """Belongs to one call of `invoke`. Its methods run in the event loop of the run."""
+    """The delayed events of one `invoke`: the function with which a host runs an agent of the SDK.
+
+    Its methods execute in the event loop of the run.
+    """
 
     def __init__(self, execution: Execution) -> None:
         self.input_gate = InputGuardrailGate()
@@ -38,10 +41,12 @@ class DelayedEvents:
         self.held_replies: list[JsonObject] = []
         """The values of model steps, until the output guardrails have passed them."""
         self.held_results: dict[str, JsonObject] = {}
-        """The outcomes of tools, until it is known what the model gets."""
+        """The outcomes of tools by call id, until it is known what the model gets. Each durable tool adds its own."""
         self._execution = execution
-        self._awaited: set[str] = set()  # the tool calls of an earlier run that still need a result
-        self._denied: set[str] = set()  # the tool calls that a person has rejected
+        # An earlier run can have paused for approvals. `_awaited` has its tool calls that still need a result, whether
+        # approved or not. `_denied` has those that a person has rejected, and only decides the metadata of the result.
+        self._awaited: set[str] = set()
+        self._denied: set[str] = set()
 
     def expect_results(self, call_ids: set[str], denied: set[str]) -> None:
         """Records the calls of an earlier run that get their results in this one, and the rejected ones among them."""
@@ -62,12 +67,12 @@ class DelayedEvents:
         await self._publish_outputs(outputs)
 
     async def finish(self, result: RunResult) -> None:
-        """Publishes the rest of a run that no guardrail has stopped."""
+        """Publishes what readers still lack, after the SDK's `Runner` has returned and no guardrail has tripped."""
         await self.publish_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
         for reply in self.held_replies:
             await self._publish_reply(reply)
         message = _message_of_error_handler(result)
-        # `is_next` is False if the earlier hosts went on without this step. Calling it now would break the replay.
+        # Call the step only if an earlier host has recorded it, or the replay is over. Otherwise it breaks the replay.
         if message and self._execution.scopes.is_next(_REPLY_STEP):
             await self._publish_reply(reply_value(id=None, model="", output=[message.raw_item], usage=None))
 
@@ -77,7 +82,7 @@ class DelayedEvents:
         await self._publish_outputs(dict.fromkeys(self.held_results, _WITHHELD))
 
     async def time_out(self) -> None:
-        """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
+        """Like `fail`, after a timeout around the SDK's `Runner`. Each tool that it has cancelled ends as timed out."""
         timeouts = [
             self._execution.store_timeout(attempt, call_id, repeat=attempt.repeat)
             for call_id, attempt in self.attempts.items()

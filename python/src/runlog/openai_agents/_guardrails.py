@@ -4,8 +4,8 @@ The guardrails of agents and of tools differ. One of an agent gets the context a
 `tripwire_triggered`. One of a tool gets an object with the context, and returns a `behavior`. The step stores either
 as `verdict`.
 
-An `Invocation` is the state of one call of the SDK's `Runner`. An inner agent is one that a tool, a handoff or a
-guardrail runs. That code is the invocation's `caller`.
+An `Invocation` is the state of one call of the SDK's `Runner`. A tool, a handoff or a guardrail can make such a call
+itself, to run an *inner agent*. That tool, handoff or guardrail is then the `caller` of the inner invocation.
 """
 
 import copy
@@ -28,7 +28,7 @@ from ._tool_output_codec import decoded, encoded
 
 
 def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:
-    """Returns copies of the guardrails of an agent, a run or a tool."""
+    """Returns copies of some guardrails, whose functions run as steps."""
     return [_durable(invocation, guardrail) for guardrail in guardrails or ()]
 
 
@@ -54,8 +54,9 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
             verdict = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
             return {"verdict": verdict, **encoded(output.output_info)}
 
-        # An inner agent can outlive its caller, and no step can begin then. The guardrail also gets no step in the
-        # replay of a run in which an older version of this package gave it none.
+        # The guardrail runs without a step in either of two cases:
+        # - It belongs to an inner agent that has outlived its caller, so no step can begin.
+        # - This host replays a run in which an older version of this package gave the guardrail no step.
         runs_without_step = invocation.caller.ended or await in_loop(
             invocation.execution.held_run.loop, _skip_step_if_unrecorded(invocation, name)
         )
@@ -87,7 +88,7 @@ async def _skip_step_if_unrecorded(invocation: Invocation, name: str) -> bool:
 
     If so, it uses up the number that the step would get, such as the 1 in `NAME#1`.
     """
-    # `is_next` is False if this host is still replaying, and the records lack this step.
+    # The step may be called if an earlier host has recorded it, or if the replay is over.
     if invocation.execution.scopes.is_next(invocation.prefix + name):
         return False
     invocation.execution.scopes.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts

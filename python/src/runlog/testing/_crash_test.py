@@ -123,6 +123,7 @@ class _CrashTest:
             raise CrashTestFailed(f"Two runs without a crash differ.\n{difference.text}\n{fork}{_SCRIPT_ADVICE}")
         for warning in _unexpected_failures(wanted, status):
             warnings.warn(warning, stacklevel=3)
+        # The names of the effects whose idempotency keys are fixed.
         fixed_keys = [name for name, keys in wanted.keys.items() if keys == second_report.keys[name]]
         trials = self._trial_for_each_point(first_trial.points, second_trial.points)
         return await self._run_with_crashes(trials, concurrency, wanted, fixed_keys)
@@ -134,6 +135,7 @@ class _CrashTest:
         ending = (await self._scheduler.endings())[trial]
         if isinstance(ending, str):  # instead of a report, a text that says why the run does not end
             raise CrashTestFailed(f"The run does not end.\n{ending}")
+        # A probe observes one run on one host.
         for probe in trial.probes:
             if step := probe.set_loops.step_in_loop:
                 raise CrashTestFailed(
