@@ -10,8 +10,8 @@
 //   - `loop.scope` is the code that calls `invoke`: the agent, or the function of a step.
 //   - `loop.steps` runs the model calls and tool calls of this one `invoke` as steps.
 //
-// `scope.changed(name)` is the versioning call of steps. It keeps a run that an older version of this package has begun
-// on its old path.
+// `scope.changed(name)` versions a change of behaviour. It gives true for the new behaviour, and false in a run that an
+// older version of this package has taken past that point.
 import { withoutOverruledDenials } from "../conversation/overruled-denials.js";
 import { openCallIds } from "../conversation/tool-call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
@@ -78,6 +78,7 @@ export async function invoke(run, agent, given = {}) {
     const history = cachedHistoryReader(run);
     // `forModel` removes the system messages that a frontend has sent.
     for (const name of messageOptionsIn(options)) options[name] = forModel(options[name], allowUntrustedInstructions);
+    // `approved` lists all calls that this run has approved. `due` is the part of them that it has not executed yet.
     const approved = await approvedCallsOf(run, history);
     const due = dueCalls(runSteps, loop, approved, options);
 
@@ -172,9 +173,10 @@ function dueCalls(runSteps, loop, approved, options) {
 }
 
 /**
- * Returns the conversation for the prompt. Two kinds of its open calls get a result before the model is called: those
- * that are `denied` because the conversation has gone on, and those that this run decides on. `openIds` returns the
- * ids of the others, which new calls must not reuse.
+ * Returns the conversation for the prompt. Its open calls, which have no result, fall into three groups:
+ *   - `denied` has the ids of those that count as denied, because the conversation has gone on without a decision.
+ *   - Those that this run decides on get their result from that decision.
+ *   - `openIds()` returns the ids of the rest. They stay open, so new calls must not reuse them.
  * @param {{ runId: string }} run
  * @param {History} history
  * @param {Steering} steering has the messages that an earlier `invoke` of this run has taken from the inbox
@@ -240,7 +242,8 @@ function followTimeouts(loop, signal, timeout) {
  * Starts `streamText` or the agent. It passes an empty `onError`, so that the SDK does not print what `invoke` throws.
  * @param {any} agent
  * @param {any} options
- * @param {(settings: any) => Promise<any>} change returns the final options for `streamText`
+ * @param {(settings: any) => Promise<any>} change turns the options into the final ones for `streamText`. For an SDK
+ *   agent, it runs after the agent's own hook `prepareCall`
  */
 async function start(agent, options, change) {
   const onError = () => {};

@@ -6,8 +6,9 @@
 // was taken, and streams A from offset 20 on.
 //
 // Further terms:
-//   - A request *is cut* if its stream ends at a take, while the run goes on. Its controller `over` is aborted when the
-//     request ends, for any reason.
+//   - `queue` has the *requests* of one chat in this frontend. It is not the thread's queue, which the inbox reads.
+//   - `request.over` is a controller that is aborted when the request ends, for any reason.
+//   - A request *is cut* if its stream ends at a take, while the run goes on.
 //   - A reply *is silent* if its request has nothing to stream.
 //   - A *watcher* keeps a chat up to date with its thread, also without a request.
 //   - The *baseline* records the messages that the chat was last given. What differs from it counts as an edit.
@@ -28,7 +29,7 @@ const earlyFinish = { type: "finish", finishReason: "interrupted" };
  * @param {ChatRequests} queue
  * @param {Request} request
  * @param {Reply} reply
- * @param {any[]} first the chunks before those of the run
+ * @param {any[]} first the chunks to send before those of the run, such as the parts that earlier runs have written
  * @param {MessageBaseline} baseline
  * @returns {AsyncGenerator<any, void, void>}
  */
@@ -36,6 +37,7 @@ export async function* replyChunks(queue, request, reply, first, baseline) {
   const { runId, messageId, parts, isSilent } = reply;
   request.isCut = isSilent;
   if (isSilent) return yield earlyFinish;
+  // A reply has no `runId` if no run was created, for example because another tab has continued the chat.
   if (runId) baseline.streaming(messageId);
   yield { type: "start", messageId };
   if (!runId) return yield* [...first, earlyFinish];
@@ -46,7 +48,7 @@ export async function* replyChunks(queue, request, reply, first, baseline) {
   for await (const event of replyEvents(queue, request, reply)) {
     if (!hasBegun) {
       hasBegun = true;
-      // The chat now has the reply for certain (`true`), so it gets an entry in the baseline.
+      // The chat now has the reply for certain. With `true`, the baseline adds an entry for it if it has none.
       baseline.streaming(messageId, true);
       yield* first;
     }
@@ -102,6 +104,7 @@ async function* replyEvents(queue, request, reply) {
  * @param {AbortSignal} signal
  */
 export async function followTake(queue, reply, signal) {
+  // A reply with `from` points into the taking run already, so there is nothing to follow.
   const taken = reply.runId !== undefined && reply.from === undefined && (await queue.takes.of(reply.runId, signal));
   if (!taken) return false;
   const { takenBy, take } = taken;

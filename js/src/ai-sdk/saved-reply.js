@@ -2,7 +2,8 @@
 // and after an approval. Each of them gives it a higher `version`, so that the table can keep the newest save.
 //
 // Retention can *purge* the runs of an old chat from the log. The app can then copy the rows of its table back, with
-// the option `fromTable`. A copied message has the fields `rowVersion` and `answer` in its metadata (see `markOf`).
+// the option `fromTable`. The messages of such a *copied* reply have two fields in `metadata["ai-sdk"]`, which `markOf`
+// reads: `answer` is the id of the reply, and `rowVersion` is an upper bound for its version in the table.
 //
 // If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
 // forgotten the thread, `version` begins at 1 again, so the table can drop that save.
@@ -32,11 +33,15 @@ import { sourcedMessages, toUIMessages } from "./to-ui-messages.js";
  * @property {string | undefined} runBefore the run before the reply's first
  */
 
-/** @type {(log: Client, runId: string) => ReturnType<Client["run"]>} */
+/**
+ * Reads a run. It gives null if the run is unknown or deleted.
+ * @type {(log: Client, runId: string) => ReturnType<Client["run"]>}
+ */
 const runOf = (log, runId) => log.run(runId).catch(fallback(null, "run_deleted"));
 
 /**
- * ai-sdk.d.ts describes answerOf.
+ * Returns the reply as a run has left it, or null if there is nothing to save: the run is gone, it has no reply, or an
+ * edit or a regeneration has replaced the reply. ai-sdk.d.ts describes the result.
  * @param {Client} log
  * @param {string} runId
  * @param {import("../../ai-sdk.js").HidingOptions} [options]
@@ -66,7 +71,7 @@ export async function answerOf(log, runId, options) {
 }
 
 /**
- * Returns the reply as it was at the end of a run.
+ * Returns the reply as it was at the end of a run, or undefined if the conversation did not end with a reply then.
  *
  * For example, r1 wrote the previous reply. r2 began this reply and ended with an approval request, and r3 continued
  * it. For r3, the loop goes back to r2 (`first`). So `version` is 2, `startedAt` is that of r2, and `runBefore` is r1.
@@ -93,6 +98,7 @@ async function replyAfterRun(log, thread, runId) {
   let first = runIds.length - 1;
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
   const runsOfReply = runIds.length - first;
+  // If the reply's first run is gone, the start of this run stands in for it.
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = turns.findLast(({ role }) => role === "user")?.id;
   const version = copiedVersionOf(turns, sources) + runsOfReply;
@@ -119,6 +125,7 @@ function copiedVersionOf(turns, sources) {
  * @param {any} message
  */
 async function unlessReplaced(log, thread, runId, message) {
+  // Try the cheap checks first: the thread's newest run, and then the run ids of the newest branch.
   if (thread.runs[0]?.runId === runId) return message;
   const { runIds } = await readBranch(log._nodes, thread, { page: { turns: 1 } });
   if (runIds.includes(runId)) return message;
@@ -142,7 +149,8 @@ async function updatedPreviousReply(log, thread, { row: next, turns, sources, ru
   const message = turns.at(-3);
   if (!message || callsOf(message).length === 0) return undefined;
 
-  // If the previous reply was copied back from the table, its last message has the version to continue from.
+  // If the previous reply was copied back from the table, its last message has the version to continue from. The
+  // runs that wrote it are not on this branch, so it takes `startedAt` from the reply after it.
   const { rowVersion } = markOf(sources.get(message)?.at(-1));
   if (rowVersion !== undefined)
     return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };

@@ -20,7 +20,7 @@ export const branchPointAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.le
  * Yields the branches that edits have left behind, the newest first.
  * @param {Nodes} nodes
  * @param {Thread} thread
- * @param {Branch} branch
+ * @param {Branch} branch the one that the caller has already, which is not yielded
  */
 export async function* otherBranches(nodes, thread, branch) {
   const seen = new Set(branch.runIds);
@@ -61,9 +61,8 @@ export async function findBranch(nodes, thread, newest, test) {
  * Returns the branch point of a run that keeps only the first messages of a branch. A branch point is the end of a run,
  * so it can lack some of these messages. They are returned, too, and the input of the new run must repeat them.
  *
- * `branch` can be a *page*, which has only the newest turns. Its `nextCursor` then says where these begin, and
- * `messagesOmitted` counts the messages before them. This reads those older messages only if the new branch must copy
- * some, such as those of an imported chat.
+ * `branch` can be a *page*, which has only the newest turns. Its `nextCursor` then says where the page begins, and
+ * `messagesOmitted` counts the older messages before it. The new branch keeps those, too.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
@@ -72,8 +71,8 @@ export async function findBranch(nodes, thread, newest, test) {
 export async function branchPointFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
   const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
-  // `found.older` counts the messages that the found run's branch has before the page. If it has all that the page
-  // omits, none must be copied, and the page is enough.
+  // Usually the found run's branch has all older messages (`found.older` is their number), so the page is enough.
+  // Otherwise the new run must repeat some, as in an imported chat. Then read them, and search again without a page.
   if (!nextCursor || found.older === messagesOmitted) return found;
   const { messages } = await readBranch(nodes, thread, { runId: runIds.at(-1) });
   return lastRunWithin(nodes, thread, branch, [...messages.slice(0, messagesOmitted), ...kept]);
@@ -94,8 +93,9 @@ export async function branchPointFor(nodes, thread, branch, kept) {
  */
 async function lastRunWithin(nodes, thread, branch, kept, from) {
   const { runIds, messages: all } = branch;
-  // A purge deletes old runs, so a branch can begin with tool results whose calls are gone. They count as kept, even if
-  // `kept` lacks them. Otherwise no run would fit, and the new branch would be a copy, which loses the run's summary.
+  // Retention deletes old runs, so a branch can begin with tool results whose calls are gone. These `orphans` count as
+  // kept, even if `kept` lacks them. Otherwise no run would fit. The new branch would then begin empty and repeat all
+  // messages, which loses a summary of the conversation.
   const beforeKept = all.slice(0, Math.max(0, all.indexOf(kept[0])));
   const orphans = beforeKept.filter(({ role }) => role === "tool");
   const keptAsJson = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
@@ -108,10 +108,10 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
       runId: runIds[i],
       page: from ? { turns: 1, from } : undefined,
     });
-    // With `from`, the node returns the run's messages from that cursor on. If the run's branch reaches the cursor,
-    // `nextCursor` equals it. Without `from`, both are undefined.
+    // For a page, the response begins at `from`, and its `nextCursor` equals `from`. If it does not, the run is older
+    // than the page. Without a page, both values are undefined, so the first case never applies.
     if (nextCursor !== from) {
-      low = i + 1; // the run has ended before that cursor
+      low = i + 1; // the run is older than the page, so try newer ones
     } else if (messages.every((message) => keptAsJson.has(JSON.stringify(message)))) {
       // The run has only kept messages, so it is a candidate. A newer run may be a better one.
       const ids = new Set(messages.map(({ id }) => id));

@@ -16,7 +16,7 @@ import { attachmentNameOf } from "./prompt-attachment-hashes.js";
 /** @import { EarlierRun, File } from "./rejected-attachment-detection.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
 
-/** The index of a message that the conversation lacks. */
+/** Stands for the index of a message that is not in the conversation. */
 const notFound = -1;
 
 /** Matches the names of the steps that call a model. */
@@ -29,6 +29,7 @@ const modelStep = /(^|\/)model[#:][^/]*$/;
  * @param {string} [model] without it, the calls of all models count
  */
 export async function readRejected({ earlierRecords, runId }, messages, model) {
+  // Only the attachments before the newest user message can be left out.
   const newest = messages.findLastIndex(({ role }) => role === "user");
   const verdicts = new AttachmentVerdicts(messages);
   // `verdicts.files` has an entry for each attachment. The rules give it a `rejection` if it must be left out.
@@ -56,9 +57,9 @@ export async function readAhead({ earlierRecords }, messages) {
 }
 
 /**
- * Reads the earlier runs, back to one in which the model replied with all attachments. Then it gives them to
- * `verdicts`, the oldest first. The status of a run is not enough, because an agent can catch the error of a model
- * call.
+ * Reads the earlier runs from the newest one back, until it finds one in which the model replied with all attachments.
+ * Then it gives them to `verdicts`, the oldest first. It looks at the model calls and not at the status of a run,
+ * because an agent can catch the error of a call.
  * @param {EarlierRecords} earlier
  * @param {Json[]} messages
  * @param {number} newest the index of the last user message
@@ -71,6 +72,7 @@ async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
   /** @type {EarlierRun[]} */
   const runs = [];
   for (const runId of runIds.reverse()) {
+    // `allCalls` has the run's calls of all models. `calls` has only those whose outcome counts for `model`.
     const allCalls = await callsOf(earlier, runId);
     const calls = allCalls.filter((call) => countsFor(model, call));
     // `end` is the index of the run's last message. The run can have sent only the attachments up to there.
@@ -128,7 +130,9 @@ const lastMessageIdOf = (earlier, runId) =>
   );
 
 /**
- * Reports whether there were no attachments yet at the end of a run, or the run has worked with all of them.
+ * Reports whether the runs before this one can say nothing more. That is so in either of two cases:
+ *   - The conversation had no attachments yet at the end of the run.
+ *   - All its calls have got a reply, and one of them had exactly the attachments up to that point.
  * @param {EarlierRun} run
  * @param {File[]} files
  */
@@ -160,9 +164,11 @@ async function readCalls(earlier, runId) {
   for await (const record of earlier.of(runId)) {
     hasRunFailed ||= "failure" in record; // such a record has the exception of the agent itself
     const cause = record.failure ?? record.cause;
+    // For another failure, `error: ""` makes `callOf` treat it like the record of a failed model call.
     if (modelStep.test(record.step)) calls.push(callOf(record));
     else if (cause) otherFailures.push({ ...callOf({ error: "", cause }), isOther: true });
   }
+  // In a failed run, a rejection keeps counting for all models for which the prompt was built.
   if (!hasRunFailed) exemptRepliedModels(calls);
   // If no model step has failed, the agent's own code may have called a model.
   if (calls.every(hasReply)) calls.push(...otherFailures.filter(clearlyBlamesAttachment));

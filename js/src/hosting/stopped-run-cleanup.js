@@ -3,7 +3,8 @@
 // - The run was cancelled: the host releases it, and the cluster ends it.
 // - Another host has the run, so this one is fenced: it does nothing.
 // - The cluster has ended or deleted the run: the host only reads how.
-// - Any other reason: the host gives the run up, so that another host can continue it.
+// - Any other reason: the host gives the run up, so that another host can continue it. It either releases the lease at
+//   once, or abandons it, which means that it lets the lease expire. The outcome has the status "released" for both.
 import { readRun } from "../cluster/api-paths.js";
 import { CallInDoubt } from "../cluster/proxy-rejected-writes.js";
 import { RunlogError, hasCode } from "../errors.js";
@@ -33,12 +34,13 @@ export function leaveRun(nodes, heldRun, error, codeEnded) {
 
 /**
  * @param {Nodes} nodes
- * @param {HeldRun} heldRun it can be from an older copy of this package
+ * @param {HeldRun} heldRun if it comes from an older copy of this package, it can lack `awaitFunctions`
  * @param {Promise<unknown>} codeEnded
  * @returns {Promise<Outcome>}
  */
 async function leaveCancelledRun(nodes, heldRun, codeEnded) {
-  // If the run's end would let other work begin, first wait for the functions of its steps.
+  // The run's end can start other work, such as a deferred child. In that case, this first waits until the functions
+  // of the run's steps have returned.
   await heldRun.awaitFunctions?.(codeEnded);
   await heldRun.release(0).catch(() => {}); // with 0 ms for a takeover, the cluster ends the run at once
   const run = await waitForEnd(nodes, heldRun);
@@ -82,6 +84,7 @@ async function giveUpRun(nodes, heldRun, error, codeEnded) {
     );
     if (isStored) return { status: "failed", tail: await tailOf(nodes, heldRun), error };
   }
+  // The error code "released" means that this process has stopped the work on purpose, so it is not reported.
   const isReleased = hasCode(error, "released");
   const givingUp = heldRun.served && !isReleased ? abandon(heldRun, error) : heldRun.release();
   await givingUp.catch(() => {});
@@ -122,6 +125,7 @@ async function abandon(heldRun, error) {
  */
 async function tailOf(nodes, heldRun) {
   const run = await tryReadRun(nodes, heldRun);
+  // In another epoch, the run's tail can include the events of another host. Then use the tail that this host knows.
   return run?.epoch === heldRun.epoch ? run.tail : heldRun.tail;
 }
 

@@ -7,7 +7,10 @@ import { withoutNumber } from "./same-name-warning.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope. It has the step's name in `begin` if the step has started, and
- *   in `step` if it has a result. `seen` and `ms` are as below. `dropped` names the model calls that its host left out
+ *   in `step` if it has a result. A start record can also have:
+ *   - `seen`: the number of results that the code had got when it called the step
+ *   - `ms`: how long the host had been in the scope then
+ *   - `dropped`: the model calls that its host has left out, because their prompt had changed
  * @property {{ begin?: string, step?: string, seen?: number, ms?: number, dropped?: string[] }} record
  * @property {number} epoch
  * @property {number} time
@@ -15,8 +18,8 @@ import { withoutNumber } from "./same-name-warning.js";
  * @property {string} name
  * @property {number} ms how long that host had been in the scope when it called the step
  * @property {boolean} hasResult
- * @property {boolean} called this host has called it
- * @property {boolean} passed the replay has passed its result
+ * @property {boolean} called this host has called it. replay-order.js sets this
+ * @property {boolean} passed the replay has handed its result over. replay-order.js sets this
  * @property {boolean} optional this host need not call it, because it may come from a callback of a streaming step
  * @property {number} at the index of its call among the entries
  * @typedef {Object} Entry the call or the result of a step
@@ -52,7 +55,8 @@ export function recordedOrderOf(records, prefix) {
     if (!step) {
       step = newStep(name, record, time, hostStarts.get(epoch));
       steps.set(name, step);
-      // Without `record.seen`, the code had got all results before the record. A dropped call sorts last.
+      // `record.seen` is lower than `results` if the record was stored late. Without that field, the code had got all
+      // results so far. A dropped call sorts last.
       const seen = onceDropped.has(name) ? afterAllResults : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });
@@ -78,6 +82,7 @@ export function recordedOrderOf(records, prefix) {
  * @returns {Recorded}
  */
 function newStep(name, record, time, hostStart) {
+  // A host stores `record.ms` only if the times of its records would miss a long replay. So the larger value counts.
   const ms = Math.max(record.ms ?? 0, time - (hostStart ?? time));
   return { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 };
 }
@@ -111,6 +116,7 @@ export function makeCallbackStepsOptional(entries, streaming) {
   let hasStreamEnded = false;
   for (let index = streaming.at + 1; index < entries.length; index++) {
     const { isCall, step } = entries[index];
+    // The loop begins after the call of the streaming step, so its only further entry is its result.
     hasStreamEnded ||= step === streaming;
     if (!isCall) continue;
     const name = withoutNumber(step.name); // "save#2" gives "save"

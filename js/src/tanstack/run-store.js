@@ -1,5 +1,6 @@
 // Implements the store `runs` of TanStack AI's persistence. TanStack keeps a record of each run, with fields such as
-// `status` and `startedAt`. Here that record is the field `tanstack` in the metadata of runlog's run.
+// `status` and `startedAt`. Here that record is the field `tanstack` in the metadata of runlog's run. In this file,
+// "record" always means TanStack's record, and "run" means runlog's run.
 //
 // A run can end without TanStack updating its record, for example if its host dies. So the status of an ended run comes
 // from the log, unless this store has ended the run itself and has set the flag `tanstackEnded`.
@@ -20,7 +21,7 @@ const toMetadata = (fields) =>
     Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]),
   );
 
-/** TanStack's status for each status of an ended run. */
+/** For each status with which a run can end, the status of its record. */
 const endings = /** @type {Record<string, string>} */ ({
   completed: "completed",
   cancelled: "aborted",
@@ -71,8 +72,8 @@ export function runStore(log) {
       let run = await log.run(runId);
       if (!run) {
         try {
-          // Create the run with a lease, so the cluster ends it if this host dies. "idle": nothing writes its events
-          // yet.
+          // Create the run with a lease, so the cluster ends it if this host dies. The held run's `use` is "idle" until
+          // other code takes it, for example to write its events.
           await log._leases.acquire(
             tenant.sent({ runId, threadId, parentRunId: fields.parentRunId, metadata: { tanstack } }),
             "idle",
@@ -131,8 +132,8 @@ async function listRecords(log, filter) {
 }
 
 /**
- * Decides what an update of a record does. If it ends TanStack's run while runlog's run is still open, that depends on
- * who holds the run.
+ * Decides which fields an update writes into the record, and whether this store must end the run. Usually it writes all
+ * fields, and ends nothing. Only a final status for an open run needs more, which depends on who holds the lease.
  * @param {Client} log
  * @param {string} runId
  * @param {RunInfo} run
@@ -144,10 +145,12 @@ function planUpdate(log, runId, run, fields) {
   const endsOpenRun = fields.status && fields.status !== "running" && !run.ended;
   if (!endsOpenRun) return { changes: fields };
   const heldRun = findHeldRun(log._tenant.inCluster(runId), run.lease?.holder);
-  // `heldRun` exists if this process has the lease. This store may end the run if its own client renews that lease
-  // (`keeper`), or if several clients of the process have acquired the run (`shared`).
+  // `heldRun` exists if this process has the lease. The lease counts as this store's if its own client renews it
+  // (`keeper`), or if several clients of the process have acquired the run (`shared`). The store then ends an idle run.
+  // Any other run is left to the code that uses it.
   if (heldRun && (heldRun.keeper === log._leases || heldRun.shared))
     return { changes: fields, runToEnd: heldRun.use === "idle" ? heldRun : undefined };
+  // No host holds the lease, so the final status contradicts nobody.
   if (run.lease?.state !== "held") return { changes: fields };
   // Another host has taken the run over. This host must not end it, so it drops the fields about the end.
   const { status: _status, finishedAt: _finishedAt, error: _error, ...changes } = fields;

@@ -1,4 +1,9 @@
-"""Claims runs that are ready, with long polls (POST /v1/claims). Each claimed run comes with its lease."""
+"""Claims runs that are ready, with long polls (POST /v1/claims). Each claimed run comes with its lease.
+
+A lease can expire although its host still works on the run. That host must not take the run over from itself. So before
+a node hands out such runs, it lists their leases in `expired`, with a token in `confirmation`. The host *confirms* that
+it works on none of them by repeating the claim with that token in the parameter `confirmed`.
+"""
 
 import asyncio
 import contextlib
@@ -21,12 +26,12 @@ MAX_TAKEOVERS = 1_000_000
 """The highest `maxTakeovers` of a claim."""
 
 _MAX_RUNS = 1000  # that one claim can ask for
-# A claim asks for this many runs, or for 1.5 times as many as the last one has got. So the fastest host does not take a
-# whole burst.
+# A claim asks for at most 1.5 times as many runs as the last one has got, so that the fastest host does not take a
+# whole burst. That limit never falls below this number.
 _MIN_RUNS = 4
-# Before a node hands out runs whose leases have expired, the host must confirm that it no longer works on them.
-_NOTHING_CONFIRMED = "none"  # makes the node ask for that confirmation
-_SHORT_RETRY_TIME = 2.0
+# The value of `confirmed` while the host has no token to send. It makes the node ask for a confirmation.
+_NOTHING_CONFIRMED = "none"
+_SHORT_RETRY_TIME = 2.0  # seconds, for requests whose failure the host can ignore
 
 
 class Claims:
@@ -112,8 +117,9 @@ class Claims:
     async def _send(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float) -> list[LeasedRun]:
         """Sends a claim, and returns its runs.
 
-        Before a takeover, the node names the expired leases, and asks for a confirmation. If this host still works on
-        one of these runs, it renews that lease and claims again. Otherwise it confirms the takeover.
+        If the node asks for a confirmation, there are two cases. If this host works on none of the expired runs, it
+        confirms. Otherwise it renews the leases of its own runs, and claims again without confirming. If a renewal
+        fails, the result is empty.
         """
         began = sent = time.monotonic()
         response = await self._post(key, count, wait, retry_timeout, _NOTHING_CONFIRMED)
@@ -137,6 +143,7 @@ class Claims:
     ) -> ClaimResponse:
         body, headers = {**self._fields, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
         path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}"
+        # The node leaves out a conversation of more than `messageBytes`. The host then reads it with its own request.
         path += f"&messageBytes={MIN_CONVERSATION_BYTES}{self._summary_query}"
         response = await self._nodes.send(
             "POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait, final_codes=OLD_CLUSTER_CODES

@@ -19,7 +19,7 @@ from ._race_inboxes import OpenInbox, Racer, racers_around
 from ._race_records import StoredWinner, WinnerStep, store_losses
 
 # The iterations of the event loop that a branch gets to return its messages through `gather` or an inner race.
-# `ReplayOrder` waits longer than this before it hands over another result.
+# This must stay below the time for which `ReplayOrder`, which replays stored results, waits between two of them.
 _TURNS = 10
 
 
@@ -36,12 +36,15 @@ class _Race:
         self._inboxes = execution.scopes.inboxes()
         self._winner_step = WinnerStep(execution)
         self._racers = [branch if asyncio.isfuture(branch) else _start(execution, branch) for branch in branches]
+        # The tasks that this race has created, and so may cancel. The other racers are tasks or futures that the
+        # program has passed in, and may still await after the race.
         self._started_here = [racer for racer in self._racers if racer not in branches]
         self._delayed_cancel: asyncio.CancelledError | None = None  # a cancel of the race itself
         for racer in self._racers:
             unwatch(racer)  # this race knows its losers, so `_lost_race_detection` need not guess
 
     async def run(self) -> tuple[int, Any]:
+        # If an earlier host has stored the winner, only that branch can win. Otherwise `stored` is None.
         stored = self._winner_step.read()
         candidates = [self._replay_winner(stored)] if stored else self._racers
         await self._wait_for_first(candidates)
@@ -50,6 +53,7 @@ class _Race:
         unfinished = [racer for racer in candidates if not racer.done()]
         dismissed_inboxes = await self._end_inboxes_of(unfinished)
 
+        # A branch that has returned messages wins. The branches in `unfinished` can have ended during the wait above.
         with_messages = [*filter(self._has_returned_messages, unfinished + finished)]
         self._deliver_cancel(must_return=bool(with_messages))
         winner = (with_messages or finished)[0]
@@ -117,7 +121,7 @@ class _Race:
         return racer in self._inboxes.with_messages and _has_returned(racer)
 
     def _branches_around(self, inboxes: list[OpenInbox]) -> list[int]:
-        """Returns the indexes of the branches in which some inbox steps run."""
+        """Returns the indexes of the branches that contain at least one of these inbox steps."""
         tasks = {task for inbox in inboxes for task in inbox.tasks_around}
         return [index for index, racer in enumerate(self._racers) if racer in tasks]
 

@@ -24,8 +24,9 @@ from ._runtime_context import RuntimeContexts
 class DrainHandler(BaseCallbackHandler):
     """For a drain, a node is a step: a running node finishes and is stored, and no new node begins.
 
-    A node can contain a whole agent, as a subgraph or as steps. The drain stops inside such a node, unless the node
-    itself has called a model or a tool: a new host runs the node again from its start.
+    A node can contain a whole agent, as a subgraph or as steps. The drain may cut such a node off, because the inner
+    work is stored. But a new host runs the node again from its start. So a node must finish if its own code has called
+    a model or a tool.
     """
 
     run_inline = True
@@ -35,12 +36,13 @@ class DrainHandler(BaseCallbackHandler):
         self._execution, self._contexts, self._stored_graphs = execution, contexts, stored_graphs
         # By the namespace of each running node: whether it has called a model or a tool, and so cannot be cut off.
         self._must_finish: dict[str, bool] = {}
-        self._namespaces: dict[uuid.UUID, str] = {}  # by LangChain's id of the node's execution
+        self._namespaces: dict[uuid.UUID, str] = {}  # of the nodes that have not returned, by LangChain's run id
 
     async def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         """Holds a new node back during a drain. Otherwise it records that the node runs.
 
-        A graph without checkpoints, or in a thread, counts only as a part of the node around it.
+        It skips the nodes of a graph that has no checkpoints or runs in another OS thread. The node around that graph
+        stands for them.
         """
         namespace = node_namespace(details)
         if not namespace or asyncio.get_running_loop() is not self._execution.held_run.loop:
@@ -50,7 +52,8 @@ class DrainHandler(BaseCallbackHandler):
         graph = namespace.rpartition("|")[0]
         if not is_task and graph not in self._stored_graphs:
             return
-        # During a drain, this holds the node back if the nodes around its graph can be cut off.
+        # During a drain, the node waits here if the nodes around its graph can be cut off. If they must finish, it
+        # begins, because they need it.
         await self._execution.wait_until_step_may_begin(lambda: self.cut_off(graph))
         self._must_finish[namespace] = False
         self._namespaces[run_id] = namespace
@@ -102,7 +105,10 @@ class DrainHandler(BaseCallbackHandler):
         return node in (self._nodes_around(namespace) or self._must_finish)
 
     def writes_stored(self, task_id: str) -> None:
-        """Records that the writes of a node are stored. With an empty id, it ends all nodes."""
+        """Ends the drain's wait for the node with this task id, because its writes are stored.
+
+        An empty id matches all nodes. `invoke` passes it when the graph has ended.
+        """
         for namespace in [*self._must_finish]:
             if namespace.endswith(task_id):
                 self._end(namespace)

@@ -2,6 +2,7 @@
 
 An operation is a list of a name and arguments. `GraphState.apply` lists them all. The terms of this file:
 
+- A *branch* is the chain of runs that leads up to the current one.
 - A *namespace* names a graph or a node. It is empty for the outermost graph, and `|` separates nested levels.
 - A *task* is one execution of a node.
 - A *call key* identifies a tool call across runs: `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`. The checksum covers the
@@ -64,8 +65,12 @@ class GraphState:
         self.paused_in: dict[tuple[str, str], str] = {}
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.tool_results: dict[str, StoredValue] = {}
+        """The results of all finished tool calls."""
         self.results_of_step: list[tuple[str, StoredValue]] = []
-        """The tool results of the outermost graph's current round of nodes, each with the namespace of its node."""
+        """The part of `tool_results` that the outermost graph's nodes have got since its newest checkpoint.
+
+        Each comes with the namespace of its node. "Step" is LangGraph's word for one round of nodes here.
+        """
         self.tool_resume_values: dict[str, StoredValue] = {}
         """For each call that has paused, the resume values that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
@@ -73,11 +78,17 @@ class GraphState:
         self.tool_interrupts: dict[str, list[str]] = {}
         """For each call that has paused, the ids of its last interrupts."""
         self.node_resume_values: dict[tuple[str, str], StoredValue | None] = {}
-        """By checkpoint and task: the resume values that a node had used when it paused for the last time."""
+        """By checkpoint and task: the resume values that a node had used when it last paused, or None if it had none.
+
+        A resume value is a person's decision, which `interrupt()` returns. A node that has never paused has no entry.
+        """
         self.effects: dict[str, JsonObject] = {}
         """The effects by tool call id, as the fields of a `StartedCall`. Each stays until the graph has its result."""
         self.taken_back_messages: dict[tuple[str, str], tuple[str, StoredValue]] = {}
-        """By namespace and channel: the id of the last message before the interrupt, and the rolled-back messages."""
+        """The messages that a rollback has removed, until a checkpoint has them again. By namespace and channel.
+
+        Each value has the id of the last message before the interrupt, and the removed messages.
+        """
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
         """By the index of a step record in the graph's history: the runs that have published its messages again.
 
@@ -109,7 +120,7 @@ class GraphState:
             yield namespace, self.checkpoints[thread_id, namespace][newest].values
 
     def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
-        """Returns whether a node has raised an interrupt since the newest checkpoint of the outer graph."""
+        """Returns whether a node has raised this interrupt since the newest checkpoint of the outermost graph."""
         writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})
         return any(interrupt_id in self._task_interrupts.get(task_id, ()) for task_id, _ in writes)
 

@@ -32,9 +32,9 @@ class ScopeState:
     model_step_names: StepNames
     is_tool: bool
     expected_calls: list[ExpectedCall] = field(default_factory=list)
-    """The tool calls for which no request has had a result, from the newest reply to the oldest."""
+    """The tool calls of the scope's replies, the newest reply first. A call leaves when a request has its result."""
     taken_steps: set[str] = field(default_factory=set)
-    """The steps of the tool calls that have begun here."""
+    """The steps of the tool calls that this host has taken in this scope."""
 
 
 class ScopeStates:
@@ -44,6 +44,8 @@ class ScopeStates:
         self.used_call_ids = {*execution.has_result_by_call_id}
         """The ids that tool calls have in the log. A new call must get another one."""
         self._execution = execution
+        # For the name of each step that has begun, the prefix of its scope. Unlike `ScopeState.taken_steps`, this
+        # covers all scopes, and earlier hosts, too.
         self._prefix_by_begun_step: dict[str, str] = {}
         self.record_begun_steps()
         self._agent_state = self._new_state("", execution.scopes.agent.replies, is_tool=False)
@@ -75,7 +77,11 @@ class ScopeStates:
         return [call for call in self.current().expected_calls if self.is_free(call.step)]
 
     def is_free(self, step: str) -> bool:
-        """Returns whether the step of a tool call has been taken neither here nor in another scope, on any host."""
+        """Returns whether the caller may take the step of a tool call.
+
+        Two things must hold: this host has not taken it in this scope, and no host has begun it in another scope. A
+        step that an earlier host has begun in this scope is free, so that the replay can take it again.
+        """
         scope = self.current()
         is_taken_here = step in scope.taken_steps
         return not is_taken_here and self._prefix_by_begun_step.get(step, scope.prefix) == scope.prefix
@@ -99,6 +105,7 @@ class ScopeStates:
     def _state_of(self, attempt: Attempt) -> ScopeState:
         if attempt not in self._state_by_attempt:
             is_tool = attempt.name.rpartition("/")[2].startswith(_TOOL_STEP_PREFIXES)
+            # `attempt.order` tracks the steps inside the attempt. Without it, there are no recorded calls to discard.
             replies = attempt.order.replies if attempt.order else RecordedModelCalls()
             self._state_by_attempt[attempt] = self._new_state(f"{attempt.name}/", replies, is_tool=is_tool)
         return self._state_by_attempt[attempt]
