@@ -52,6 +52,7 @@ export function scopeOf(run) {
  */
 export class Scope {
   #steps;
+  /** When this host entered the scope. The replay order needs it. */
   #entered = performance.now();
   /** @type {import("../records/replay-order.js").ReplayOrder | undefined} */
   #order;
@@ -70,13 +71,13 @@ export class Scope {
    */
   notes = [];
   /**
-   * How the code of this scope has ended. `retried`: its step runs again in another scope.
+   * How the code of this scope has ended, or undefined while it runs. `retried`: its step runs again in another scope.
    * @type {"returned" | "failed" | "retried" | undefined}
    */
   ended;
   /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
   replaying = new WorkCounter();
-  /** Rejects the steps that are called after the scope has stopped. */
+  /** Makes the rejections that `Steps.refusal` returns for steps that are called too late in this scope. */
   refusals = new LateCalls();
   /**
    * Ends the code of this scope with an error, from outside that code.
@@ -146,7 +147,8 @@ export class Scope {
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
     // Record in which scope the tool was called. At its end, the run checks that each approved tool call was executed.
     this.#steps.toolPlaces.set(callId, this.prefix);
-    // A tool call gets only one result. The durable fetch may have stored it already.
+    // `callId` says which tool call the step executes. Only with `call` does the step also store a TOOL_CALL_RESULT.
+    // A call gets only one, and the durable `fetch` may have stored it already, from a request to the model.
     const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
     const outcome = this.#steps.perform({
       scope: this,
@@ -302,7 +304,7 @@ export class Scope {
 
   /**
    * Reports whether a waiting step is given up. That happens once the code of this scope has ended, with one exception:
-   * if the agent has returned, a step that waits for its next attempt goes on.
+   * in the agent's scope, a step that waits for its next attempt goes on if the agent has returned and not thrown.
    * @param {Task} task
    */
   abandons({ awaited }) {

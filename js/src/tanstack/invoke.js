@@ -39,6 +39,7 @@ export async function invoke(run, chat, given) {
   // `scopeOf` also marks the agent as one with steps. From here on an error fails the run, and no other host tries it.
   const scope = scopeOf(run);
   checkArguments(chat, options, given);
+  // `steps` makes the calls of this one loop into steps. `runSteps`, below, is the execution of the whole run.
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const state = new InvokeState(steps, continuesEarlierWork(run), options, noRepeat);
   await scope.ready();
@@ -55,7 +56,7 @@ export async function invoke(run, chat, given) {
   state.restrictApprovals(needsOf("approvalsNeed", approvalsNeed), history.interrupts, runId);
 
   // Find the calls that this run has approved. An interrupt is "passed over" if the user has sent a new message instead
-  // of a decision. Its call is denied here.
+  // of a decision. `state.deny` below denies its call.
   const approved = await approvedCallsOf(runSteps, history, runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
   const passedOver = usesHistory ? passedOverInterrupts(history) : [];
@@ -68,7 +69,8 @@ export async function invoke(run, chat, given) {
   const denials = await state.deny(passedOver.map(({ interrupt }) => interrupt.toolCallId));
   history.messages = withResults(history.messages, denials);
 
-  // Find the decisions for `chat`. A run of `record` has no `input`, so read that from the log if it can matter.
+  // Find the decisions for `chat`. A run of `record` has no `input`, so read that from the log. Without interrupts,
+  // nothing can be decided: `input` is then `false`, which spreads to no fields.
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input()));
   const resume = planResume({ ...input, ...options }, { history, passedOver, runId, usesHistory });
   if (!resume) return ""; // the run only closes older interrupts, so `chat` has nothing to do
@@ -84,7 +86,8 @@ export async function invoke(run, chat, given) {
     ? toChatMessages(withIdsInChat(readable, decidedCalls), { allowUntrustedInstructions })
     : forModel(readable, allowUntrustedInstructions);
 
-  // `resumed` has the approved calls whose decisions `chat` gets. The middleware notices if `chat` skips such a call.
+  // `resumed` is the part of `approved` whose decisions `chat` gets. `runSteps.approved` tracks the approved calls of
+  // the whole run. The middleware `tracker` notices if `chat` skips a resumed call.
   const resumed = approved.filter((call) => decisionOn(call, resume.decisions));
   const { ended: onChatEnd, ...tracker } = approvalTracker(runSteps.approved, approved, resumed, options.tools);
   state.tools.edits = approverEdits(resumed, resume.decisions, history.messages);
@@ -104,7 +107,8 @@ export async function invoke(run, chat, given) {
       resume: resume.decisions,
       parentRunId: resume.parentRunId,
     });
-  // The loop works between its steps, so the host must not take the run for one that only waits, and release it.
+  // The loop works between its steps, so the host must not give the run up as one that only waits. `releaseRun` only
+  // lifts this ban.
   const releaseRun = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {

@@ -2,6 +2,9 @@
 
 A run enters with `acquire` or `adopt`, and its lease is then renewed until `drop`. A client ends in one of two ways:
 `drain` lets the running steps finish first, and `close` releases all runs at once.
+
+A release has two parts. `HeldRun.release` only stops the work in this process. `Leases.release` tells the cluster.
+A run is *claimed* if `serve` has asked for any ready run, and the cluster has chosen this one.
 """
 
 import asyncio
@@ -29,7 +32,10 @@ class Leases:
     """The held runs of a client, or of one invocation of a serverless host, which `handler` makes."""
 
     def __init__(self, nodes: Nodes, lease: float, takeover: float, holder: str | None = None) -> None:
-        """`lease` is the lease time, and `takeover` is how long a run then waits for another host, both in seconds."""
+        """`lease` is the lease time, and `takeover` is how long a run then waits for another host, both in seconds.
+
+        `holder` is the name of this host in its leases. With None, it gets a random one.
+        """
         self.lease, self.takeover = lease, takeover
         self.is_invocation = False
         """Whether these are the leases of one invocation of a handler. `_session.py` sets it."""
@@ -40,9 +46,10 @@ class Leases:
         self._held_runs: dict[str, HeldRun] = {}  # by run id, each with its newest lease
         # `all_dropped` waits for these events. There is one for each held run, and one for each `claiming` block.
         self._pending: set[asyncio.Event] = set()
+        # A `serve` has more to tell the cluster after its last run, so only `drain` and `close` wait for these, too.
         self._servings: set[asyncio.Event] = set()  # each is set when a `serve` has told the cluster that it leaves
         self._probing: asyncio.Task[None] | None = None  # during a drain, it moves requests away from silent nodes
-        self._releasing = False
+        self._releasing = False  # True after `close`, or when the time of a drain is over
         self._renewer = Renewer(nodes, lease, self._held_runs)
 
     @functools.cached_property
@@ -82,7 +89,7 @@ class Leases:
         return held_run is not None and held_run.epoch == epoch and not self._renewer.is_stopped
 
     def adopt(self, run: LeasedRun, requested_at: float, *, claimed: bool = False) -> HeldRun:
-        """Begins to renew a new lease.
+        """Begins to renew a new lease. `run` is the response to a request sent at the monotonic time `requested_at`.
 
         This process can still work under an older lease of the same run, if it has not noticed the loss of that one.
         """
@@ -99,7 +106,7 @@ class Leases:
         if previous:
             previous.stop(fenced)
         self._held_runs[held_run.run_id] = held_run
-        held_run.replaced = previous
+        held_run.replaced = previous  # `_run_startup.py` waits until that one is dropped
         # The lease can arrive after a drain or a close has begun. Then it is treated like the runs before it.
         if self.stopping.done():
             held_run.drain()
@@ -173,6 +180,7 @@ class Leases:
         await self._renewer.wait_for_thread()
 
     async def _all_done(self) -> None:
+        # Wait until both sets are empty.
         while events := self._pending or self._servings:
             await next(iter(events)).wait()
         if self._probing:

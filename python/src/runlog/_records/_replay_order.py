@@ -34,7 +34,7 @@ GRACE = 10.0
 """How many seconds longer than an earlier host the code may take to repeat a recorded call or cancel."""
 
 _HURRIED_GRACE = 2.0  # instead of GRACE, in a crash test or in a read-only check of a run
-# A task that runs alone gets this many stored results without yielding. Then timers and the network get a turn.
+# A task that runs alone gets this many stored results without yielding. Then it lets timers and the network run.
 _RESULTS_IN_TURN = 32
 
 
@@ -65,7 +65,7 @@ class ReplayOrder(StepsByName):
         self._fatal = fatal
         self._entered = time.monotonic()  # when this host entered the scope
 
-        # The base class has made `recorded`, the names of all recorded steps, and `_history`, the entries to replay.
+        # From the base class: `recorded` keeps the names of all recorded steps, and `_history` shrinks in the replay.
         # This set has the steps with a cancel or a result in the history. They stay in it when they are replayed.
         self._ended_in_history = self._history.cancels | self._history.results
         self._history.drop_calls(replies.dropped)
@@ -98,6 +98,7 @@ class ReplayOrder(StepsByName):
 
     @property
     def is_call_due(self) -> bool:
+        """Whether the next entry to replay is a call or a cancel, and not a result."""
         entry = next(self._history.unreplayed(), None)
         return entry is not None and entry.kind != "result"
 
@@ -109,7 +110,8 @@ class ReplayOrder(StepsByName):
             self._history.drop_calls(self.replies.add_call(name, is_recorded=name in self.recorded))
             if not self._history.has_unreplayed_end(name):
                 self._ended_in_history.discard(name)  # the replay can have passed the result of a dropped call already
-        # If no other step is open, the record's position in the log shows which results the code has seen.
+        # `seen` tells a later host how many results the code had got at this call. If no other step is open and the
+        # replay has ended, the field is not needed, because the record's position in the log shows the same.
         is_only_step = not self._open_steps and not self._replaying
         self._open_steps[name] = self._results_seen
         if name in self.recorded:  # an earlier host has stored its first `begin`
@@ -132,7 +134,11 @@ class ReplayOrder(StepsByName):
         self._advance()
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
-        """Returns when a step may return its stored result, or may run. `finished` says whether it has a result."""
+        """Returns when a step may return its stored result, or may run. `finished` says whether it has a result.
+
+        A step whose result or cancel is in the history waits for that entry. Any other step with a result goes on at
+        once.
+        """
         if name in self._ended_in_history:
             has_taken_result = self._is_next(name) and await self._take_next()
             if not has_taken_result:
@@ -144,7 +150,7 @@ class ReplayOrder(StepsByName):
         del self._open_steps[name]
 
     async def optional_result(self, turn: float) -> None:
-        """Returns when a step may return its optional result. `turn` is the position among such results."""
+        """Returns when a step may return its optional result. `turn` is its rank among them: the lowest goes first."""
         await self._optional.wait(turn)
 
     async def new_result(self, name: str) -> None:
@@ -186,7 +192,7 @@ class ReplayOrder(StepsByName):
         return front is not None and front.kind == "result" and front.name == name
 
     async def _take_next(self) -> bool:
-        """The fast path for the step whose result is next: consumes that result after at most one turn.
+        """The fast path for the step whose result is next: consumes it after at most one yield to the event loop.
 
         It returns False if other code is ready to run. The step must then use `_wait`.
         """
@@ -241,6 +247,7 @@ class ReplayOrder(StepsByName):
 
     def _time_to_repeat(self, entry: HistoryEntry) -> float:
         """Returns as much time as the earlier host has needed for a call or a cancel, and a grace period."""
+        # A crash test (`_run_probe.py`) and a check (`_read_only_replay.py`) set `has_short_grace`.
         if self._fatal.has_short_grace and entry.kind == "call":
             return min(entry.seconds, GRACE) + _HURRIED_GRACE
         return entry.seconds + GRACE

@@ -2,8 +2,12 @@
 
 runlog makes models stream, so that readers get their text live. Without runlog, the call would not stream, and the
 provider's client would retry a request whose connection breaks. To keep that behaviour, the call is made again without
-a stream. LangChain has no hook for this, so this module patches its chat models. The patch changes only calls that have
-the callback handler of a run.
+a stream. LangChain has no hook for this, so this module patches its chat models.
+
+A stream can also end early without an error. The callback handler `StreamEndCheck` raises one then, which causes the
+same retry. The patch changes only the calls that have this handler, so none outside a run.
+
+In this module, `run_id` is LangChain's id of one model call, and not the id of a run of runlog.
 """
 
 import uuid
@@ -32,7 +36,9 @@ class StreamEndCheck(BaseCallbackHandler):
         self.live_events = live_events
         self.started_calls: set[uuid.UUID] = set()
         """LangChain's run ids of the model calls whose streams have delivered a chunk."""
-        self._is_complete: dict[uuid.UUID, bool] = {}  # by model call; no entry if it cannot be known
+        # For the started calls: True after the provider's end, and False while that end is still expected. A call
+        # has no entry if it has shown no end, and its provider is not in `_PROVIDERS`.
+        self._is_complete: dict[uuid.UUID, bool] = {}
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
         self.started_calls.add(run_id)
@@ -75,6 +81,8 @@ class _RetryWithoutStream:
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
         has_begun = any(options["run_manager"].run_id in check.started_calls for check in checks)
         is_broken = is_empty or is_broken_stream(error, has_begun=has_begun)
+        # The options for a call without a stream. `without_stream` returns None unless only the handlers have made
+        # the model stream.
         unstreamed = without_stream(model, options, is_async=is_async) if checks and is_broken else None
         if not unstreamed:
             raise error

@@ -42,7 +42,11 @@ class Overlap(NamedTuple):
 
 
 class _Match(NamedTuple):
-    """An alignment of the first `logged` messages of the log with the first `stored` messages of the old chat."""
+    """An alignment of messages of the log with equal messages of the old chat.
+
+    Here `logged` and `stored` are counts: the match ends after so many messages of the list with that name.
+    `has_reply` and `has_user_input` say which kinds of messages it has paired. Only `_by_texts` sets them and `score`.
+    """
 
     score: int = 0
     has_reply: bool = False
@@ -60,10 +64,12 @@ def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: S
     In the example at the top of this file, the result has one turn, and the ids that `Q1` and `A1` have in the log.
     """
     logged = chat_messages_in(conversation[:-1])
+    # The cut cannot be later than the position `end`.
     end = _position_of_replaced(old.messages, conversation)
     logged_before_cut = _cuts_after_matches(old, end, logged) or _cuts_without_match(old, end, logged, first_input)
     if len(logged_before_cut) > 1:
         raise _error(_UNCLEAR)
+    # `count` logged messages come before the cut.
     cut, count = logged_before_cut.popitem()
     return _overlap_before(old, cut, logged[:count])
 
@@ -86,7 +92,7 @@ def _cuts_after_matches(old: OldTurns, end: int, logged: list[ChatMessage]) -> _
 
 
 def _cuts_without_match(old: OldTurns, end: int, logged: list[ChatMessage], first_input: Sequence[JsonObject]) -> _Cuts:
-    """Returns the cuts for a branch without imported messages.
+    """Returns the cuts if no message of `logged` matches the old chat.
 
     The user may have edited the first imported message, so cut where the import in `first_input` begins. Without an
     import, keep the whole old chat.
@@ -115,7 +121,7 @@ def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Over
 
 
 def _ids_without_end(messages: list[ChatMessage], end: list[ChatMessage]) -> list[str]:
-    """Returns the ids of `messages`. It first drops their last ones if those equal messages in the list `end`."""
+    """Returns the ids of `messages`, without the last ones that repeat `end`. Here `end` is a list, not a position."""
     for message in reversed(end):
         if messages and (message.id == messages[-1].id or message.reads_like(messages[-1])):
             messages = messages[:-1]

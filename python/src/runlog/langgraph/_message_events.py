@@ -5,7 +5,7 @@ or write a message without a model. So each streamed text is ended, replaced or 
 
 The *chat* is the `messages` of the outermost graph. A *worker* is a subgraph whose messages are not part of the chat.
 A *subagent* is a subgraph whose events carry a `subagentRunId`. A *hidden* message is one that readers do not get. A
-*namespace* here names the node's graph.
+*namespace* here names the node's graph. A *channel* is a key of a graph's state, such as `messages`.
 
 An *unsaved reply* is a streamed text that its node has not written as a message, such as the output of a guardrail.
 Readers keep it only until the graph has a real reply.
@@ -58,7 +58,11 @@ class MessageEvents:
     """Whether a node has kept a text as a reply."""
 
     def of_node(self, namespace: str, changes: Changes, replies: list[StreamedReply]) -> ReaderUpdate:
-        """Returns the events for a node's new messages, and ends its streamed replies."""
+        """Returns the events for a node's new messages, and ends its streamed replies.
+
+        `replies` are the texts that the node's models have streamed. If the node has replaced a tool result that
+        readers have already, this adds a correction to `changes.corrections`.
+        """
         events: list[JsonObject] = []
         has_message = False
         for written in changes.new:
@@ -84,6 +88,7 @@ class MessageEvents:
     ) -> list[JsonObject]:
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
         call_id = logged_id(message.tool_call_id)
+        # If readers have not got the tool call, they do not get its result either.
         if self._tracker.is_call_hidden(namespace, call_id):
             self._hidden_messages.add(visible_form(message))
             return []
@@ -102,9 +107,12 @@ class MessageEvents:
     def _is_for_readers(self, namespace: str, written: WrittenMessage, *, is_streamed: bool) -> bool:
         """Reports whether readers get an assistant message that a node has written.
 
-        They get every message of the chat. Outside the chat, they get tool calls that are not hidden, and the streamed
-        texts of workers. A text that was not streamed could be the copy of a hidden reply. A streamed text in another
-        channel than `messages` would be mistaken for the reply.
+        They get a message in each of these cases:
+
+        - It is in the chat.
+        - It has tool calls, and is either streamed or not hidden.
+        - It is a streamed text, and is either in a channel `messages` or from a subagent. Any other streamed text would
+          be mistaken for the reply. A text that was not streamed could be the copy of a hidden reply.
         """
         visible = visible_form(written.message)
         if written.is_in_chat:
@@ -163,4 +171,5 @@ def _reply_with(message: AIMessage, replies: list[StreamedReply]) -> StreamedRep
     """Returns the streamed reply from which a message comes. It compares the ids, and then the texts."""
     text = str(message.text)
     by_text = (reply for reply in replies if text and "".join(reply.deltas) == text)
+    # `graph_id` is the id that the reply's message has in the graph.
     return next((reply for reply in replies if reply.graph_id == message.id), None) or next(by_text, None)

@@ -2,6 +2,11 @@
 
 The body is an error, one JSON value, or a stream of server-sent events, whose JSON is called a frame. While the reader
 gets the bytes, the model's output goes to the live events of the run.
+
+A stream is kept in two forms. The API's format merges all frames into the reply, and the record stores that as
+`frames`. `_original_stream` has the frames as they came, except that consecutive deltas are joined.
+
+OpenAI can compute a response in the background. A request that asks for its state is a *poll*.
 """
 
 import codecs
@@ -54,6 +59,7 @@ class ResponseReader:
                 return
             if _may_be_json(self._buffer):
                 return
+            # The body is a stream. Only a JSON body can say that a background response is unfinished.
             self._decide_if_new(is_finished=True)
             self._event_parser = EventParser()
             piece = bytes(self._buffer)
@@ -73,6 +79,7 @@ class ResponseReader:
             if echoed := self._clear_echoed_fields(stored):
                 stored["echoed"] = echoed
             merged_frames = stored.get("frames")
+            # A later host generates the stream from `frames`. If that would differ from the original, store it, too.
             if merged_frames and self._original_stream.frames != [*self._format.generate_stream(merged_frames)]:
                 stored["sent"] = pack_frames(self._original_stream.frames, merged_frames)
             # Fail now if the value cannot be read back. Once it is stored, it would fail on every host.
@@ -97,10 +104,11 @@ class ResponseReader:
 
     def _decide_if_new(self, *, is_finished: bool) -> None:
         """Sets `is_new_reply`. `is_finished` is False for a background response that is still being computed."""
+        # None unless the request is a poll. All polls for one response share this object.
         polled = self._request.polled_response
         self.is_new_reply = is_finished and not (polled and polled.get("hasEnded"))
         if not self.is_new_reply:
-            self._format.live_events = LiveEvents()  # without an attempt, it publishes nothing
+            self._format.live_events = LiveEvents()  # with no argument, it publishes nothing
         elif polled:
             polled["hasEnded"] = True  # so a later poll for this response does not count as new
 
