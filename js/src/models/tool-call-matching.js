@@ -34,7 +34,8 @@ import { pairingOf } from "./tool-result-pairing.js";
  */
 
 /**
- * Matches an invocation to a tool call of this run. It returns undefined if none fits.
+ * Matches an invocation to a tool call of this run. It returns undefined if none fits, so that the caller can still try
+ * the calls of earlier runs. A `Match` with a standalone step is final.
  * @param {Caller} caller
  * @param {Invocation} invocation
  * @returns {Match | undefined}
@@ -119,6 +120,7 @@ function argumentsIdentifyCall(args, [first, ...rest]) {
 
 /**
  * Among equally good calls, prefers the choice of an earlier host, and then a call that has certainly not run.
+ * `mayHaveRun` marks a call that an ambiguous invocation may have been for (see `leaveUnassigned`).
  * @param {Scope} scope
  * @param {ExpectedCall[]} calls
  */
@@ -126,7 +128,8 @@ const preferredCall = (scope, calls) =>
   calls.find((call) => isRecorded(scope, stepNameOf(call))) ?? calls.find((call) => !call.mayHaveRun) ?? calls[0];
 
 /**
- * Returns what an earlier host has decided about an invocation, if its step records show that.
+ * Returns what an earlier host has decided about an invocation. It returns undefined if there are no step records for
+ * it, or if they fit two decisions. In both cases, this host decides anew.
  * @param {Scope} scope
  * @param {ToolCall} call
  * @param {Invocation} invocation

@@ -22,7 +22,9 @@ import { errorOf, stepFailureOf } from "./failures.js";
  * @typedef {(value: any, events: any[]) => any} Recall a step can leave out of its stored value what its emitted events
  *   contain anyway. On a later host, this function rebuilds the whole value from both
  * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">}
- *   Subject the step whose outcome is stored. A tool has a `call`. `exact` is passed to `encode` of value-codec.js
+ *   Subject the step whose outcome is stored. A tool has a `call`. With `exact`, its value also keeps the types that a
+ *   framework needs. `notes` are what the step adds to the run's terminal event, such as interrupts. `context` is what
+ *   it has changed in the context object of its framework
  */
 
 /**
@@ -65,7 +67,8 @@ const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => ser
  * @param {Subject} subject
  * @param {Attempt | undefined} attempt
  * @param {unknown} error
- * @param {string} [code] the `code` of the record. By default it has the code of a failed inner step
+ * @param {string} [code] a reason for the failure other than an exception, such as a timeout. By default, the record
+ *   gets the code of a failed inner step
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
@@ -120,8 +123,8 @@ export async function storeCutOff(outbox, attempt) {
 }
 
 /**
- * Copies the outcome that a step has had in an earlier run into this run. It stores no events and no token usage,
- * because the earlier run has them already.
+ * Copies the outcome that a step has had in an earlier run, which resumed the same interrupt and did not finish, into
+ * this run. It stores no events and no token usage, because the earlier run has them already.
  * @param {Outbox} outbox
  * @param {object} begin the fields of the start record
  * @param {Finished} earlier

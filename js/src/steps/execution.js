@@ -84,12 +84,13 @@ export class Steps {
    */
   agentContext;
   /**
-   * The scopes of the run, by their marks in the async context.
+   * The scopes of the run, by their marks. A mark is the small object that stands for a scope in the async context.
    * @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>}
    */
   scopes = new WeakMap();
   /**
-   * For each result object of a framework, a function that extracts the run's result, in case the agent returns it.
+   * An agent can return a framework's result object. For each such object, this has a function that extracts the
+   * run's result from it. `answerOf` calls that function.
    * @type {WeakMap<object, () => unknown>}
    */
   answers = new WeakMap();
@@ -124,7 +125,7 @@ export class Steps {
     this.#heldRun = heldRun;
     /** Tracks the tool calls that a person has approved for this run. */
     this.approved = new ApprovedCalls(nodes, heldRun, halt);
-    /** Lets only the first loop of the run execute an approved call. */
+    /** Keeps the outcomes of the executed approved calls, so that a later loop of the run does not repeat them. */
     this.executions = new ApprovedCallLock(this);
     this.#options = options;
     this.runId = heldRun.runId;
@@ -177,6 +178,7 @@ export class Steps {
     this.hasAgent = true;
     // `takenOver` says that the log has events. `leases` counts the run's leases, including this one.
     const hadEarlierHost = this.#heldRun.takenOver && this.#heldRun.leases > 1;
+    // Earlier records can exist after a takeover, or in a retry, which inherits those of the failed run.
     if (hadEarlierHost || this.#heldRun.retryOf !== undefined) {
       await this.#parts.journal.peek();
       if (this.#parts.journal.hasRecords) await this.ready();
@@ -220,9 +222,10 @@ export class Steps {
    * @param {boolean} returned whether the agent has returned, and has not thrown
    */
   async finish(returned) {
-    // Wait for the steps and their appends. An agent that has returned must also have repeated all recorded calls.
+    // The agent's own code is over, so its open waits are abandoned.
     this.end(this.#agentScope, returned ? "returned" : "failed");
     try {
+      // Wait for the steps and their appends. An agent that has returned must also have repeated all recorded calls.
       await this.#ready;
       if (returned) await this.#agentScope.order.replayed().catch(() => {});
       await turn(); // the code that has got the last stored result may call the next step
@@ -427,8 +430,10 @@ export class Steps {
   }
 
   /**
-   * Appends events that belong to no step, unless a host has done so with the same idempotency key. It returns "stored"
-   * if the run has events with this key. If the log rejects the events, it drops them, and returns the error code.
+   * Appends events that belong to no step, unless a host has done so with the same idempotency key. It returns:
+   *   - "stored" if the run has events with this key, from this call or an earlier one.
+   *   - The error code if the log rejects the events. They are then dropped.
+   *   - undefined if it has not tried to append: `events` is empty, or this host only reads the run.
    * @param {string} key
    * @param {Json[]} events
    * @returns {Promise<string | undefined>}
@@ -490,7 +495,7 @@ export class Steps {
     return this.#parts.journal.toolCalls.idsWithoutResult;
   }
 
-  /** Removes and returns the records of the tools that earlier runs have finished. */
+  /** Removes and returns the records of the tools that earlier runs have finished. A second call returns none. */
   takeEarlierTools() {
     return this.#parts.journal.resumes ? this.#parts.journal.earlier.finishedTools.splice(0) : [];
   }

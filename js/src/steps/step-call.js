@@ -6,6 +6,8 @@
 // The *journal* has the step records of earlier hosts. A host reads it before its first step. An *inbox* is a step that
 // waits for a user message. It must not take one after the agent has aborted it, or has stopped awaiting it because
 // another promise has won a `Promise.race`.
+//
+// A scope's *replay order* gives its code the stored results in the order in which an earlier host has got them.
 import { RunlogError } from "../errors.js";
 import { isBound } from "../runtime/async-context.js";
 import { SharedNames } from "../runtime/determinism-warnings.js";
@@ -27,7 +29,8 @@ import { rejectAsAbortedEarlier, rejectingOnAbort } from "./inbox.js";
  * @property {boolean} [streams] code outside the step sees its progress, as the callbacks of a model call do
  * @property {() => void} [onAbandoned] says that the step will never return
  * @property {boolean} [pulled] it only advances while code outside it reads its stream, and that code can call steps
- * @property {boolean} [doubtful] the runtime cannot tell whether it was called inside another step
+ * @property {boolean} [doubtful] it may have been called inside another step. A runtime without AsyncLocalStorage
+ *   cannot tell that after an `await`
  * @property {string} [callId] for the step of a tool, the id of its tool call
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
@@ -82,7 +85,8 @@ export class StepCalls {
 
     const abortable = inboxSignal ? rejectingOnAbort(task, inboxSignal, outcome, waits) : outcome;
     const returned = pendingIfAbandoned(task, abortable);
-    // An inbox can lose a race against this step, so the scope's race detection follows it.
+    // An inbox can lose a race against this step. So the scope's race detection watches the step, and `reportEnd` tells
+    // it when the step has ended.
     const reportEnd = scope.races.watch(task, returned);
     void ended.then(reportEnd);
     return returned;
@@ -143,7 +147,8 @@ export class StepCalls {
     const { openSteps } = this.#parts;
     const { scope } = task;
     scope.order.call(task.name, task.streams);
-    // The step counts as open until its turn in the replay order comes.
+    // The step counts as open until its turn in the replay order comes. The scope counts it so that it can wait for its
+    // own steps, and `openSteps` counts it so that the host does not release the run as one that only waits.
     scope.replaying.up();
     openSteps.beginReplay();
     /** @type {Promise<unknown>} */

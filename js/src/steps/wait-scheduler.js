@@ -2,8 +2,8 @@
 // its host, this file ends those waits: times with one timer, and messages and children with one long poll
 // (wait-polling.js).
 //
-// Several waits can be over at once, for example when a run wakes. The agent may race them, so they resolve in the
-// order in which they really ended.
+// Several waits can be over at once, for example when a host gets a run that was released to wait. The agent may race
+// them, so they resolve in the order in which they really ended.
 //
 // A `task` is one call of a step. `openSteps` (open-steps.js) is told when each wait begins and ends, because it
 // releases a run in which all steps only wait.
@@ -19,12 +19,12 @@ import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
  * @property {boolean} [unheard] it is a call of `run.inbox` that has lost a race, so nobody awaits its message.
- *   inbox-step.js sets it instead of `message`. Queued messages do not end such a wait, but `wake` does
+ *   inbox-step.js sets it instead of `message`. Queued messages do not end such a wait, but `Waits.wake` does
  */
 
 /**
  * @typedef {Object} End when and why a wait has ended. Without `message` and `child`, its time has come
- * @property {number} at a time of the run's clock, or 0 to resolve before all others
+ * @property {number} at a time of the run's clock. The end by a message has 0, so it resolves before all others
  * @property {boolean} [message]
  * @property {Child} [child]
  */
@@ -108,8 +108,8 @@ export class Waits {
   }
 
   /**
-   * Tracks a request that checks whether a wait is over. Other waits do not end meanwhile, because this one may have
-   * ended before them.
+   * Tracks a caller's request that checks whether its wait is over, such as a read of the inbox. Waits that end
+   * meanwhile resolve only after the request, because the caller's wait may have ended first.
    * @template T
    * @param {Promise<T>} check
    */
@@ -173,7 +173,7 @@ export class Waits {
     }
   }
 
-  /** Polls for messages and children once, before a timeout wins against them. */
+  /** Polls once for the messages and children that open waits need, so that a deadline does not wrongly beat them. */
   lookAtWatched() {
     return this.#poller.pollOnce();
   }

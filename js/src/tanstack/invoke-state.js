@@ -1,6 +1,10 @@
-// The state of one `invoke`. TanStack's `chat` calls the model and its tools in a loop, and durable-model.js and
-// durable-tools.js make each of those calls a step. This file reads the chunks (AG-UI events) that `chat` yields, and
-// stores each with the right step. So the log has what the middleware of `chat` lets through, and nothing else.
+// The state of one `invoke`, the adapter's function that runs TanStack's `chat` with steps. `chat` calls the model and
+// its tools in a loop, and durable-model.js and durable-tools.js make each of those calls a step. This file reads the
+// chunks (AG-UI events) that `chat` yields, and stores each with the right step. So the log has what the middleware of
+// `chat` lets through, and nothing else.
+//
+// `#steps.step` runs a step of that loop, and throws if the loop has failed before this point on an earlier host.
+// `#steps.scope` is the code around the loop: the agent, or the function of a step. Its `step` has no such check.
 import { isApprovedBy, isRestricted, withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { resultEvent } from "../events.js";
 import { errorOf } from "./adapter-stream.js";
@@ -37,7 +41,7 @@ export class InvokeState {
    * @param {LoopSteps} steps
    * @param {boolean} hasEarlierWork
    * @param {Json} options
-   * @param {string[]} noRepeat
+   * @param {string[]} noRepeat the names of the tools that must not run again after a crash
    */
   constructor(steps, hasEarlierWork, options, noRepeat) {
     this.#steps = steps;
@@ -58,6 +62,7 @@ export class InvokeState {
   restrictApprovals(needs, interrupts, runId) {
     this.#approverNeeds = needs;
     this.tools.isApproved = (id, toolName) => {
+      // A tool call can have two ids, because the transcript renames a call if the model has used its id before.
       const relevantInterrupts = interrupts.filter((entry) =>
         interruptedCalls([entry]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
       );
@@ -71,7 +76,7 @@ export class InvokeState {
   }
 
   /**
-   * Stores and returns the results of calls that never run.
+   * Stores and returns the results of denied tool calls, which never run.
    * @param {string[]} ids
    */
   async deny(ids) {
@@ -111,6 +116,7 @@ export class InvokeState {
     } else if (type === "TOOL_CALL_RESULT") {
       const approverEdit = this.tools.edits.get(toolCallId) ?? [];
       const events = [...approverEdit, resultOf(chunk)];
+      // `idsWithResult` has the tool calls whose result is in the log already. `ToolCalls` adds to it, too.
       if (!this.tools.idsWithResult.has(toolCallId))
         await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#isReplaying) {

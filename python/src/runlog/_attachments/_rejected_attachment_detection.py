@@ -6,8 +6,8 @@ the conversation, so all later runs would fail, too. These rules find it:
 1. Each rejected prompt counts against its most likely attachments, and a successful call clears the count. After one to
    four rejections, placeholders replace them. While the rejections go on, the next likely ones follow. So the thread
    recovers.
-2. A placeholder is final if the error names an attachment, and no longer comes without it. Otherwise the attachment
-   comes back after two successful runs, for a last try.
+2. If the provider's error has blamed an attachment, the placeholder is final. Otherwise the attachment comes back after
+   two successful runs, for a last try. A final placeholder can lose that status if the same error comes without it.
 3. If a prompt without any attachments fails in the same way, they come back at once.
 
 "The model" is the one for which the next prompt is built. The rules use these facts:
@@ -17,6 +17,7 @@ the conversation, so all later runs would fail, too. These rules find it:
 - `call.reason` is the text of that error without numbers and ids, so that two errors can be compared.
 - An attachment has three degrees of trust. `has_succeeded_with_any_model` and `has_succeeded_with_model` need one
   successful call with it. `is_accepted` needs a run in which it has succeeded, and no rejection counted against it.
+- `run.calls` are the calls of a run to the model. `run.calls_of_all_models` also has those to other models.
 - `attachment.index` is the index of its message in the conversation, and `run.last_index` that of a run's last message.
 
 JavaScript has the same rules.
@@ -75,6 +76,7 @@ class Verdicts:
         matcher = NameMatcher(run.calls_of_all_models, sent)
         suspects = []
         for attachment in sent:
+            # `sent_as` is the name in the last prompt. It differs from the original if a host has converted the file.
             attachment.sent_as = matcher.recorded_name(attachment) or attachment.sent_as
             attachment.has_succeeded_with_any_model |= any(
                 call.has_succeeded and matcher.was_in(call, attachment) for call in run.calls_of_all_models
@@ -102,6 +104,7 @@ class Verdicts:
         attachment, call = suspect
         has_led_to_reply = attachment.has_succeeded_with_model and self._has_reply(attachment, run)
         is_blamed = call.blamed == "attachment" or (call.blamed == "size" and not has_led_to_reply)
+        # `is_certain` makes the placeholder final. An error that also comes without attachments proves nothing.
         is_certain = is_blamed and call.reason not in self._unrelated_reasons
         # The weaker the evidence, the more rejections the attachment survives.
         if not is_certain and self._is_unlikely(suspect):
@@ -175,8 +178,8 @@ def _record_calls(attachment: Attachment, calls: list[ModelCall], *, has_reply: 
 
     `calls` are the run's calls with that attachment. Any success among them sets `has_succeeded_with_model`.
     """
-    # `calls` can have failures of other steps or of the agent, whose code may have called a model. Once the model has
-    # replied to the attachment, these are ignored, and only the last step of a model call can count against it.
+    # `calls` can include failures of other steps or of the agent, because their code may have called a model. Once the
+    # model has replied to the attachment, those failures are ignored, and only the last model call can count.
     if has_reply:
         calls = [call for call in calls if not call.is_outside_model_step]
     rejected_call = _last_rejected(calls[-1:] if has_reply else calls)

@@ -36,13 +36,17 @@ class HeldRun:
     has_lasting_host = False
     """Whether that `serve` keeps running when it has no work. A serverless host, for example, ends instead."""
     around_hook: Callable[[Any, bool], object] | None = None
-    """Calls the client's option `around`. It takes an attempt or None, and whether the caller is a thread."""
+    """Calls the user's hook `around`, which returns a context manager that encloses the agent or a step.
+
+    It takes the step's attempt, or None for the agent, and whether that code runs in a thread.
+    """
     has_global_hooks = True
     """Whether the package finds the tasks and threads that the agent starts."""
     is_bound = False
     """Whether all calls of models and durable tools have so far named this run, as with `bind_to_run`.
 
-    It is False until the first such binding, and again after a call that only inherits the run from its context.
+    `bind_to_run` sets it. models/_calling_run.py clears it after a call that only inherits the run from its context,
+    and reads it to decide whether to warn that a shared queue can mix up the calls of several runs.
     """
     stay_time = 0.0
     """How many seconds the host may keep the run while it only waits for children."""
@@ -64,7 +68,7 @@ class HeldRun:
         self.metadata: JsonObject | None = run.get("metadata", None if claimed else {})
         """It is None if the response to the claim has left it out."""
         self.claim = run if claimed else None
-        """What the response to the claim says about the run. It is None if the run was not claimed."""
+        """The same object as `run` if a claim has assigned the run to this host. Otherwise it is None."""
         self.retry_timeout = math.inf if claimed else 30.0
         """For how many seconds a request is retried. A claimed run retries for ever, to outlast a cluster's outage."""
         self.has_limit = bool(run.get("limit"))

@@ -69,7 +69,8 @@ class Scopes:
         self._unordered_scopes: dict[str, StepsByName] = {}  # the scopes inside frameworks, by prefix
         self._uses: Counter[str] = Counter()  # how often each name was used outside steps
         self._inboxes = weakref.WeakKeyDictionary[StepsByName, Inboxes]()
-        self._branches: dict[str, object] = {}  # for `check_name`: the `as_completed` task that first used a name
+        # For `check_name`: for each step name, the first coroutine of an `as_completed` that has used it.
+        self._branches: dict[str, object] = {}
 
     def attempt(self) -> Attempt | None:
         """Returns the attempt of the step in whose function the caller runs, or None outside steps."""
@@ -117,7 +118,10 @@ class Scopes:
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
     def order(self) -> StepsByName:
-        """Returns the object that gives the steps of the caller's scope their stored results."""
+        """Returns the object that gives the steps of the caller's scope their stored results.
+
+        Outside frameworks, it is the scope's `ReplayOrder`. That is a subclass of `StepsByName`, which has no order.
+        """
         if order := self._replay_order():
             return order
         # Inside a framework, steps are matched with their records only by name.
@@ -139,7 +143,7 @@ class Scopes:
         return by_name.has_unreplayed_steps if by_name else bool(self._journal.records_by_scope.get(prefix))
 
     def inboxes(self) -> Inboxes:
-        """Returns the inboxes of the caller's scope."""
+        """Returns the object that tracks the scope's inbox steps, which wait for a user message."""
         return self._inboxes.setdefault(self.order(), Inboxes())
 
     def new_order(self, prefix: str) -> ReplayOrder:

@@ -50,8 +50,8 @@ def transport_for(
 
         openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=transport_for(run)))
 
-    `place` is that scope. Inside a step, pass that step. In a tool, it is `runlog.current_step()`. After its end, the
-    SDK gets the status 400. Outside runs, that step is None, and the requests pass through.
+    `place` is that run or step. Inside a step, pass that step. In a tool, pass `runlog.current_step()`. After `place`
+    has ended, the SDK gets the status 400. Outside runs, `current_step()` is None, and the requests then pass through.
 
     `transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
     follows `HTTPS_PROXY`. Take your own from the same package as the client, httpx or httpx2.
@@ -62,8 +62,9 @@ def transport_for(
 
     With `silent`, the replies do not become part of the conversation. Inside a tool, they never do.
 
-    A call without a durable tool gets its result from the next request. The host warns of such a tool, because
-    it runs again after a crash. It also warns if a run completes and none of its transports has had a model request.
+    If a tool is not durable, its result is taken from the next request to the model. The host warns of such a tool,
+    because it runs again after a crash. It also warns if a run completes and none of its transports has had a model
+    request.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each request. Equal ones are stored once in a run.
@@ -111,6 +112,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
 def _context_of(scope: Run[Any] | Step | None) -> Context:
     """Returns the context of a scope. A caller that is already in that scope keeps the variables that it has set."""
     caller = context_of_caller()
+    # None is what `current_step` returns outside steps. Outside runs, nothing needs binding. In a run, it is an error.
     if scope is None and not caller.get(run_of_agent):
         return caller
     if isinstance(scope, Run):
