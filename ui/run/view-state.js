@@ -269,7 +269,7 @@ export class RunView {
 
   /**
    * Goes to the next or the previous event that is neither a delta nor a step record.
-   * @param {1 | -1} step
+   * @param {1 | -1} step the direction: 1 is forward. It is not a step of the run
    */
   async #beyondDeltas(step) {
     try {

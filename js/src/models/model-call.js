@@ -176,7 +176,8 @@ export class ModelCall {
    */
   async #deliver(reply) {
     const { scope, request, library } = this.#context;
-    // Of the polls for a background response, only the one that has found its end brings a new reply.
+    // An ordinary reply is always new. Of a background response, only the poll that has found its end is new: it has
+    // `background.hasEnded`. The first request has `background` without that flag. Other polls have no `background`.
     const isNewReply = reply.background ? reply.background.hasEnded : !request.retrieves;
     const calls = isNewReply ? this.#registerToolCalls(reply) : [];
     const body = await this.#prepareDelivery(reply, calls).finally(scope.keepRun());
@@ -222,6 +223,7 @@ export class ModelCall {
     const { setup } = this.#digests;
     // A later request may continue this reply at the provider without repeating its messages, so record its setup.
     if (setup) continueThread(scope, request.body, bodyOf(request, reply), reply.signedWith ?? setup);
+    // For other providers, both values are undefined, so nothing is marked.
     if (reply.signedWith !== setup) markThinkingStale(steps, bodyOf(request, reply));
   }
 }

@@ -1,6 +1,7 @@
 // Validates the arguments of `run.step`, `tool`, `sleep`, `inbox`, `call` and `defer`, and converts them to their
-// internal form. Each function throws for an invalid argument. The parameters `method` and `what` name the method and
-// the argument in the error message.
+// internal form. It does the same for the tokens of `step.usage`, and for the `expiresAt` of an interrupt. Each
+// function throws for an invalid argument. The parameters `method` and `what` name the method and the argument in the
+// error message.
 import { agentOf, isDeclared } from "../client/typed-agent.js";
 import { isObject } from "../json.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, optionError } from "../options/value-checks.js";
@@ -79,7 +80,8 @@ export function sleepOf(time, clock, extra) {
 }
 
 /**
- * Checks the options of `inbox`, and returns what the step waits for. Without `until`, it does not wait at all.
+ * Checks the options of `inbox`, and returns what the step waits for. If `until` is undefined, the step does not wait.
+ * If it is Infinity, the step waits without a deadline, which is the default for an inbox with a signal.
  * @param {unknown} options
  * @param {Clock} clock
  * @returns {Awaited}
@@ -108,7 +110,8 @@ export function callOf(input, options) {
 }
 
 /**
- * Checks the arguments of `defer`, and returns the child run. `on` has the statuses of the caller for which it runs.
+ * Checks the arguments of `defer`, and returns the child run. The child starts only if its caller ends with one of the
+ * statuses in `on`. If `on` is undefined, any status will do.
  * @param {unknown} input
  * @param {unknown} options
  * @returns {Awaited}

@@ -41,7 +41,7 @@ export class OpenSteps {
   #resultAt = -Infinity;
   /** When the agent last got a result, or began to wait for an inbox with an AbortSignal. */
   #progressAt = -Infinity;
-  /** The number of steps that earlier hosts have called. */
+  /** The number of steps that earlier hosts have called, set by run-startup.js. Many make a release costly. */
   replayedSteps = 0;
   /** Whether a review is scheduled. */
   #isReviewScheduled = false;

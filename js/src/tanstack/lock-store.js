@@ -11,7 +11,7 @@ const claimPrefix = "run-driver:";
 /**
  * Returns the store.
  * @param {Client} log
- * @param {string} prefix
+ * @param {string} prefix goes before a key, to form the name of its lock in the cluster
  * @returns {import("../../tanstack.js").RunlogPersistence["locks"]}
  */
 export function lockStore(log, prefix) {

@@ -11,7 +11,7 @@ import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
 
 /**
  * @typedef {Object} Resume what `chat` gets to resume interrupts
- * @property {any[] | undefined} decisions those that still apply
+ * @property {any[] | undefined} decisions those that still apply, which can be none. Undefined if nothing is resumed
  * @property {string | undefined} parentRunId by default, the run that has raised the first resumed interrupt
  */
 
@@ -33,8 +33,9 @@ export function planResume({ resume, parentRunId }, { history, passedOver, runId
     return !usesHistory || !closesOtherBranch(history.interrupts, decision);
   };
   const decisions = resume?.filter(stillApplies);
-  // For example, turns 1 and 2 each wait for an approval, and the run only cancels that of turn 1. `chat` must not run:
-  // it would raise the interrupt of turn 2 again, and so replace the one that an approver sees.
+  // Do not call `chat` if no decision is left, and the run has only closed older interrupts. For example, turns 1 and 2
+  // each wait for an approval, and the run only cancels that of turn 1. `chat` would raise the interrupt of turn 2
+  // again, and so replace the one that an approver sees.
   if (usesHistory && decisions?.length === 0 && onlyClosesOlder(history, runId, resume)) return undefined;
   const firstResumed = history.interrupts.find(({ interruptId }) => interruptId === decisions?.[0]?.interruptId);
   return { decisions, parentRunId: parentRunId ?? firstResumed?.runId };
@@ -74,8 +75,8 @@ export async function approvedCallsOf(steps, history, runId, { messages }) {
     { isRequest: ({ metadata }) => metadata?.kind === "approval" },
   );
   for (const call of calls) {
-    // A call `isClosed` if the history lacks it, or has a denial as its result. It can then run only if the program
-    // passes its own messages, and the history has no result for it. Otherwise `reject` fails the run.
+    // `isClosed` is about the call, not its interrupt: the history lacks the call, or has a denial as its result. The
+    // program's own messages can supply a missing call, but they cannot undo a result. `reject` fails the run.
     if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
     // The program's messages must have the call as it was approved, or `checkGivenCall` throws. That no longer matters
     // if this run has executed the call already.

@@ -17,6 +17,7 @@ import { directFetch } from "./unmocked-fetch.js";
 /** @import { Point } from "./crashing-host.js" */
 
 /**
+ * What is tested: the options of `crashTest`, and its first argument as `create`, which returns the agent.
  * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject
  * @typedef {Object} IdleState the state of an idle trial: nothing happens in it before some time has passed
  * @property {number} dueAt when the first sleep or timeout ends, as `performance.now` gives it. A skip outdates it.
@@ -33,7 +34,7 @@ const childUsage = "To report the effects of children, write agents: (effect) =>
 export class Trial {
   #subject;
   #resumer;
-  /** @type {Set<string | undefined>} */
+  /** @type {Set<string | undefined>} the names of the agents. The tested agent has the name undefined */
   #servedAgents = new Set();
   /** Counts all that happens in the trial. While it stays the same, the last idle state is still valid. */
   changes = 0;
@@ -58,7 +59,7 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.hosts = new TrialHosts(subject, diesAt, () => this.changes++);
-    // Ten minutes is the longest lease that a node grants.
+    // All simulated hosts share this one real client. Ten minutes is the longest lease that a node grants.
     this.log = /** @type {Client} */ (
       /** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs: 600_000, takeoverMs: 600_000 }))
     );
@@ -156,7 +157,7 @@ export class Trial {
   /**
    * Calls an agent on the living host, and records its input and its result.
    * @param {ServeContext} run
-   * @param {string | undefined} name
+   * @param {string | undefined} name of a child's agent, or undefined for the tested agent
    */
   async #work(run, name) {
     this.changes++;
@@ -171,6 +172,7 @@ export class Trial {
     // With the option `declared`, the input after a decision keeps the fields of the first input.
     if (this.#subject.declared) Object.assign(run, { input: withFirstInput(run.input, run.firstInput) });
     const result = await this.hosts.callAgent(living, name, run);
+    // The user has probably written a child as `(effect) => async (run) => …`, which is the form of the tested agent.
     if (typeof result === "function" && name !== undefined)
       this.#testFailure ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {Steps} */

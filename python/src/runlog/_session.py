@@ -57,13 +57,15 @@ class Session:
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.test_clock = TestClockFollower(self.nodes)
         self.wakes = WakeVerifier()
-        # `Client.append` sends one append at a time to each run. By default, each gets a new producer epoch.
+        # `Client.append` sends one append at a time to each run. Nodes recognize a repeated append by its producer id,
+        # producer epoch and sequence number. By default, each append gets a new producer epoch.
         self.producer_epochs = itertools.count(1)
         self.append_locks = KeyedLock()
         self._of_thread = threading.local()
         self._pid = os.getpid()
         self._in_forks: dict[int, Session] = {}  # by process id
         self._invocations: dict[Session, asyncio.AbstractEventLoop] = {}
+        # A drain or a close stops the session, which then begins no invocation. `reopened` replaces only a closed one.
         self._is_stopped = self._is_closed = False
 
     def __reduce__(self) -> tuple[type["Session"], tuple[Settings]]:

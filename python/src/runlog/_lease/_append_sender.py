@@ -21,7 +21,7 @@ from ._append_queue import AppendQueue, QueuedAppend
 from ._append_size_limits import check_size
 from ._held_run import HeldRun
 
-_DEFER_TIME = 0.02  # how long an event of `defer` waits for the next append
+_DEFER_TIME = 0.02  # the seconds for which an event that is not urgent waits to share an append (`start_later`)
 
 REJECTIONS = ("invalid_event", "too_large")
 """The codes with which the log rejects events because of their content. The run can continue."""
@@ -114,10 +114,12 @@ class AppendSender:
         # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
         # The next task then repeats the same request.
         while not self._queue.is_empty:
+            # This is the oldest append. If its flag `includes_next` is set, the next append shares the request.
             appends = self._queue.seal_next_request()
             oldest = appends[0]
             try:
                 await _prepend_first_events(oldest)
+                # `batched_at` is 0, unless a batch had this append and has brought no result for it.
                 await self._send(_events_of(appends), was_batched=bool(oldest.batched_at))
             except RunlogError as error:
                 if not _can_continue_after(error, appends):
@@ -174,7 +176,7 @@ class AppendSender:
 
 
 async def _prepend_first_events(append: QueuedAppend) -> None:
-    """Computes the first events of an append, now that all earlier events are stored."""
+    """Calls `first_events`, a callback for events that can only be computed once all earlier events are stored."""
     if append.first_events:
         first_events = await append.first_events()
         append.events[:0] = map(to_bytes, first_events)
@@ -183,6 +185,7 @@ async def _prepend_first_events(append: QueuedAppend) -> None:
 
 
 def _can_continue_after(error: RunlogError, appends: list[QueuedAppend]) -> bool:
+    # `may_be_rejected` says that the run can do without an append. Of two appends, the second always has this flag.
     return appends[-1].may_be_rejected and error.code in REJECTIONS
 
 

@@ -4,7 +4,7 @@ The log has two kinds of content, which come with separate requests: the visible
 The events are read first, because a record omits data that the events right before it contain.
 
 Records of two kinds of other runs count, too. A "retried" run is a failed run that this one repeats. An "earlier" run
-has resumed the same interrupts before this one.
+has resumed the same interrupts before this one. An earlier *host*, in contrast, has worked on this same run.
 
 A host in `serve` gets its runs with a request that is called a claim. `held_run.claim` is what the response says about
 this run. For a new run, that can be all there is to read.
@@ -43,6 +43,8 @@ class _RunEvents:
 
 async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     """Reads a run that this host has acquired. It skips each request whose data came with the claim's response."""
+    # `takeovers` counts the hosts in a row that have died without finishing a step. At first, all earlier hosts count.
+    # `_count_lost_hosts` corrects that from the records.
     journal = Journal(takeovers=held_run.lease_number - 1)
     events = await _read_events(nodes, held_run, journal)
     records = await _read_records(nodes, held_run, resumes=journal.has_decisions)
@@ -193,12 +195,13 @@ def _complete_from_events(record: JsonObject, offset: int, events: dict[int, Jso
 def _tokens_in(record: JsonObject) -> list[JsonObject]:
     """Returns the token counts in a record's `usage`.
 
-    Earlier versions wrote two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
+    Older versions wrote two other forms. Of a pair [invocation, tokens], only the tokens count. The `usage` of an
     old tool record has the tokens of the tool's agents, and is ignored.
     """
     usage = record.get("usage")
     is_tool_outcome = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record
-    is_old = "tookMs" not in record and "graph" not in record  # a newer outcome, or that of a graph's tool, has one
+    # Newer versions write `tookMs` into an outcome. The record of a graph's tool has `graph`, and its usage counts.
+    is_old = "tookMs" not in record and "graph" not in record
     if not isinstance(usage, list) or (is_tool_outcome and is_old):
         return []
     counts = [entry[-1] if isinstance(entry, list) else entry for entry in usage]

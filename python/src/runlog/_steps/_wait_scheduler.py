@@ -3,9 +3,10 @@
 One task checks all waits whenever something has changed. It ends those that are over, in the order of their times. If
 none is over, it either releases the run (`_idle_release.py`), or keeps it and polls the cluster (`_wait_polling.py`).
 
-A wait is "abandoned" if the code that began it has returned without awaiting it. It is "checked" once the cluster was
-asked for its message or its child. Its `until` is the time at which it ends at the latest. Its `end_time` is earlier if
-the message or the end of the child (its "event") has come first. Both are milliseconds on the run's clock.
+A wait is "abandoned" if the code that began it has returned without awaiting it. Its `until` is the time at which it
+ends at the latest. Its `end_time` is earlier if the message or the end of the child (its "event") has come first. Both
+are milliseconds on the run's clock. Its flag `is_checked` does not refer to the task's checks of all waits: it says
+that the cluster was asked for this wait's message or child.
 
 A run takes "slots" in the concurrency limits of its host and of the cluster. It gives them up while it only waits for
 children, which may need the same slots.
@@ -46,6 +47,7 @@ class Waits:
         self._poller = WaitPoller(requests, held_run.clock, self._open, self._changed.set)
         self._release = IdleRelease(held_run, gate, self._open, self._changed, replayed_steps)
         self._last_woken_inbox: str | None = None  # the name of that step
+        # The agent has "ended" if it has returned or raised. Only `_is_abandoned` tells the two apart.
         self._agent_ended = self._agent_returned = False
         self._task: asyncio.Task[None] | None = None
         held_run.clock.on_skip = self._changed.set
@@ -66,7 +68,7 @@ class Waits:
             self._close(wait)
 
     def has_returned(self, surroundings: Surroundings) -> bool:
-        """Returns whether the code that has begun a wait has returned or raised."""
+        """Returns whether the code that began a wait has returned or raised. `surroundings` identifies that code."""
         # `attempts` has the steps around the wait, the innermost first. Without any, the agent itself has begun it.
         return surroundings.attempts[0].returned if surroundings.attempts else self._agent_ended
 
@@ -198,9 +200,10 @@ class Waits:
         return _POLLING_PAUSE if is_polling else _LONGEST_PAUSE
 
     def _waits(self) -> list[Wait]:
-        """Returns the open waits. Of those for running children outside steps and frameworks, it returns only one.
+        """Returns the open waits. Of the waits for "plain calls", it returns only one.
 
-        An agent can have thousands of these, and they are all alike for the decision to release the run.
+        A plain call is a running child that the agent has called itself, not from a step or from a framework's code. An
+        agent can have thousands of these, and they are all alike for the decision to release the run.
         """
         return self._open.representatives()
 

@@ -3,7 +3,8 @@
 A new host executes the agent from its start, so an earlier host can have begun or finished the same invocation. The
 graph therefore starts a new turn, resumes its interrupts, continues at its checkpoint, or does not run at all.
 
-The graph's state records each invocation with an *operation* (see `GraphState.apply`).
+The graph's state records each invocation with an *operation* (see `GraphState.apply`). *Steering* gives a running graph
+new user messages. "The run" is always runlog's run, which can have several invocations.
 """
 
 import dataclasses
@@ -193,6 +194,7 @@ class Invocation:
 
         Running the graph would be new work. So the check stops here, unless the log has later steps to replay.
         """
+        # This flag is set at the start if the log has records of a graph. It keeps a check going until it gets here.
         self._execution.has_unreplayed_graph = False
         await self._execution.stop_if_check_is_done()
 

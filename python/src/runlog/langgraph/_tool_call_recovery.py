@@ -42,7 +42,7 @@ class EarlierCalls:
         """`started` has the calls for which the graph has no result, by their ids."""
         self._saver, self._live_events, self._contexts, self._started = saver, live_events, contexts, started
         self._store, self._execution = saver.store, saver.store.execution
-        self._before_edits: dict[str | None, Any] = {}  # the content of results, by the ids of their messages
+        self._before_edits: dict[str | None, Any] = {}  # for edited calls: the old result's content, by message id
 
     def outcome(self, graph_id: str, call_key: str, *, repeat: bool, is_edited: bool) -> Any:
         """Returns the old result of a call that was rolled back and must not run again. Otherwise it returns None.
@@ -129,8 +129,9 @@ class EarlierCalls:
         result = result_of(graph_id, effect, stored, conversation)
         step = self._execution.journal.earlier_steps.tool(call_id)
         for message in results_in(result):
-            # Mark a result that readers have already, so that it is not published twice: if the model has reused the
-            # id, that would replace another call's result. But `step.result` is only in this host's `conversation`.
+            # Readers have a result that is in the log's conversation. Mark it, so that it is not published again: if
+            # the model has reused the id, the copy would replace another call's result.
+            # The exception is `step.result`. This host has added it to its own `conversation`, and the log lacks it.
             is_unpublished = step and step.result
             if not is_unpublished and has_result(conversation, message.tool_call_id, text_of(message.content)):
                 self._live_events.published_result_ids.add(message.id)
