@@ -19,8 +19,8 @@ from ._annotation_inspection import Arguments, is_typed_dict, unwrapped
 from ._built_in_subclasses import FACTORIES
 from ._error_paths import Location, Part
 from ._scalars import is_model, scalar_of
-from ._typed_json_encoding import to_json
 from ._typed_json_decoding import member_of
+from ._typed_json_encoding import to_json
 
 
 class Mismatch(TypeError):

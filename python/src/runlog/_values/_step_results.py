@@ -1,7 +1,7 @@
 """Encodes the result of a step's function for its record, and decodes it with its Python types.
 
-The record has the value as JSON, and a "shape" with the types that JSON loses (see `_typed_json_encoding.py`). There are three
-cases:
+The record has the value as JSON, and a "shape" with the types that JSON loses (see `_typed_json_encoding.py`). There
+are three cases:
 
 - A plain JSON value needs no shape.
 - A value that `json.dumps` rejects, such as a dataclass, gets its full shape.
@@ -25,8 +25,8 @@ from ._annotation_inspection import classes_in, field_annotations
 from ._annotations import from_json
 from ._error_paths import with_location
 from ._signatures import signature_of
-from ._typed_json_encoding import Splitter
 from ._typed_json_decoding import join
+from ._typed_json_encoding import Splitter
 
 _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "

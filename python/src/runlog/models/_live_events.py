@@ -29,8 +29,8 @@ class LiveEvents:
         self._reasoning_messages: dict[Hashable, LiveMessage] = {}
         self._text_part: Hashable = None  # the part to which the current text message belongs
         self._first_id = attempt.text.id if attempt else ""
-        # Later messages get the ids "{_first_id}-2", "-3" and so on. The attempt numbers its texts in that way, and this
-        # count follows it, so that `next_id` can continue after the last text.
+        # Later messages get the ids "{_first_id}-2", "-3" and so on. The attempt numbers its texts in that way, and
+        # this count follows it, so that `next_id` can continue after the last text.
         self._message_count = 1
         self._parts_with_tool_position: set[str] = set()
         self.parents: list[str] = []
