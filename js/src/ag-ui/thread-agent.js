@@ -1,16 +1,10 @@
 // Lets AG-UI's client, and the frontends that are built on it, talk to a thread of runlog directly. ThreadAgent
 // replaces the HTTP request of an HttpAgent with `submit` and `connect`.
-//
-// A new run can have to wait for its turn in the thread's queue, for example while the agent replies to another tab.
 import { HttpAgent } from "@ag-ui/client";
 import { optionError } from "../options/value-checks.js";
-import { pause } from "../platform/timers.js";
-import { abortWith } from "../platform/abort-signals.js";
+import { waitForTurn } from "./wait-for-turn.js";
 /** @import { AgentConfig, Message, RunAgentInput } from "@ag-ui/client" */
 /** @import { PageClient } from "../../page.js" */
-
-/** How often a queued run is read, in addition to the events of its thread. */
-const queuePollMs = 3000;
 
 /**
  * ag-ui.d.ts describes ThreadAgent. It has no `#private` fields, because AG-UI makes a clone without calling the
@@ -18,8 +12,8 @@ const queuePollMs = 3000;
  */
 export class ThreadAgent extends HttpAgent {
   /**
-   * The last run that this agent has loaded or followed. If `messages` lacks a turn up to that run, the user has
-   * removed it.
+   * The last run that this agent has loaded or followed. With it, `submit` tells a turn that the user has removed from
+   * `messages` from a newer one that this agent has never got.
    * @type {string | undefined}
    */
   shownRunId;
@@ -43,9 +37,10 @@ export class ThreadAgent extends HttpAgent {
     this.log = log;
     this.subscribe({
       onRunStartedEvent({ agent, event: { runId }, input }) {
-        // Clones share this subscriber, so it uses `agent` and not `this`. For a thread without runs, the event has the
-        // id of the input, which names no real run.
-        if (runId !== input.runId) Object.assign(agent, { shownRunId: runId });
+        // For a thread without runs, `connect` makes up an event with the id of the input.
+        const isRealRun = runId !== input.runId;
+        // Clones share this subscriber, so it uses `agent` and not `this`.
+        if (isRealRun) Object.assign(agent, { shownRunId: runId });
       },
     });
   }
@@ -74,10 +69,8 @@ export class ThreadAgent extends HttpAgent {
       this._asked = log.submit(input, { key: input.runId, threadId, shownRunId });
       const { runId } = await this._asked;
       this.shownRunId = runId; // the frontend has its message, even if the user stops before the first event
-      const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
-      // A skipped run has left the queue without starting. Either it was cancelled, or the running agent has taken its
-      // message from the inbox (`takenBy`), and replies to it.
-      if (skipped && !takenBy) return cancelledInQueue(log, input, runId, signal);
+      const run = await waitForTurn(log, threadId, runId, signal);
+      if (wasCancelledInQueue(run)) return cancelledResponse(log, input, runId, signal);
       return log.connect(input, { scope: "branch", signal });
     });
   }
@@ -118,46 +111,11 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
 }
 
 /**
- * Waits until a run is no longer in the queue of its thread, and returns that run.
- * @param {PageClient} log
- * @param {string} threadId
- * @param {string} runId
- * @param {AbortSignal} signal
+ * A `skipped` run has left the thread's queue without starting. It was cancelled, unless a running agent has taken its
+ * message (`takenBy`) and replies to it.
+ * @param {Awaited<ReturnType<PageClient["run"]>> | undefined} run
  */
-async function waitForTurn(log, threadId, runId, signal) {
-  const { cursor, queued, runs } = await log.thread(threadId, { signal });
-  const isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
-  if (!queued?.some(isOwn)) return runs.find(isOwn);
-  const over = new AbortController();
-  const stopFollowingSignal = abortWith(signal, over);
-  const read = () => log.run(runId, { signal: over.signal });
-
-  // Reads the run again whenever a run of the thread is queued, starts or ends. While the run is in the queue, its
-  // `wait.for` is "thread".
-  async function watch() {
-    for await (const { event } of log.follow(threadId, { after: cursor, signal: over.signal })) {
-      if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
-      const run = await read();
-      if (run?.wait?.for !== "thread") return run;
-    }
-  }
-
-  // A stream does not report a queue that has become empty before the stream began, or while it reconnected.
-  async function poll() {
-    for (;;) {
-      await pause(queuePollMs, over.signal);
-      const run = await read();
-      if (run?.wait?.for !== "thread") return run;
-    }
-  }
-
-  try {
-    return await Promise.race([watch(), poll()]);
-  } finally {
-    stopFollowingSignal();
-    over.abort();
-  }
-}
+const wasCancelledInQueue = (run) => run?.skipped && !run.takenBy;
 
 /**
  * Returns the events for a run that was cancelled while it was in the queue. The thread's reply in progress belongs to
@@ -168,7 +126,7 @@ async function waitForTurn(log, threadId, runId, signal) {
  * @param {string} runId
  * @param {AbortSignal} signal
  */
-async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
+async function cancelledResponse(log, { threadId, messages }, runId, signal) {
   const sent = await userMessageIds(log, runId, signal);
   const events = [
     { type: "RUN_STARTED", threadId, runId },
@@ -182,14 +140,13 @@ async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
 
 /**
  * Cancels a run of an agent. If it was still in the queue, this removes its user messages from the agent, as
- * `cancelledInQueue` does.
+ * `cancelledResponse` does.
  * @param {ThreadAgent} agent
  * @param {string} runId
  */
 async function cancel(agent, runId) {
   await agent.log.cancel(runId);
-  const { skipped, takenBy } = (await agent.log.run(runId)) ?? {};
-  if (!skipped || takenBy) return;
+  if (!wasCancelledInQueue(await agent.log.run(runId))) return;
   const sent = await userMessageIds(agent.log, runId);
   agent.setMessages(agent.messages.filter(({ id }) => !sent.has(id)));
 }

@@ -1,11 +1,11 @@
-// A request of a chat can edit or regenerate earlier messages. So it needs a plan, which says which messages of the log
-// stay and which are new. The rules are those of posted-messages-plan.js, and this file applies them to UI messages of
-// the AI SDK.
+// Compares a request of an AI SDK chat with its thread, and plans which messages of the log stay and which are new. For
+// example, the log has the turns u1 a1 u2 a2, and the frontend posts u1 a1 and an edited u2. The plan keeps u1 a1, and
+// replaces the second turn.
 //
-// In this file, `logged` is a branch of the log as UI messages. A `BranchRewrite` has them, and finds where a new
-// branch must begin.
+// All frontends share the rules for that (posted-messages-plan.js). This file only tells these rules how to read the
+// SDK's UI messages. `logged` is a branch of the log in that form.
 import { readPlan } from "../client/posted-messages-plan-reads.js";
-import { readBranch } from "../cluster/thread-and-branch-reads.js";
+import { readBranch, readThread } from "../cluster/thread-and-branch-reads.js";
 import { BranchRewrite } from "./branch-rewrite.js";
 import { markOf } from "./event-metadata.js";
 import { fromUserMessage } from "./from-ui-messages.js";
@@ -17,14 +17,7 @@ import { chosenReplyIds } from "./reply-identity.js";
 /** @typedef {import("../conversation/posted-messages-plan.js").Plan<BranchRewrite>} Plan */
 
 /**
- * Plans how the request changes the thread. The plan compares the frontend's `messages` with the newest branch.
- *
- * The request's other fields:
- * - `shown`: all messages of the frontend, even if it has posted only the last one.
- * - `loaded`: the part of the thread that the frontend has loaded.
- * - `edit(logged)`: returns the logged messages with the frontend's edits.
- * - `endIn(logged)`: returns the index in `logged` after the frontend's last message. It is optional.
- * - `oldChat()`: returns the messages of an existing chat, which an empty thread imports.
+ * Plans how the request changes the thread. `ChatRequest` describes the fields of the request.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread
@@ -38,8 +31,7 @@ export async function planFor({ _nodes: nodes }, { messages, shown = messages, l
     earlier: messages.slice(0, -1),
     oldChat,
     endIn: (logged) => endIn?.(logged),
-    // The last message can already be in the thread's queue, where messages wait while a run is active. This compares
-    // the two. `answerId`, in the queued copy's `metadata["ai-sdk"]`, is the id that was chosen for the reply.
+    // The last message can already wait in the thread's queue. It is "resent" if only the id for its reply differs.
     compare(queued) {
       if (JSON.stringify(queued.content) !== JSON.stringify(fromUserMessage(last).content)) return "edited";
       return markOf(queued).answerId === chosenReplyIds.get(last) ? "same" : "resent";
@@ -52,14 +44,21 @@ export async function planFor({ _nodes: nodes }, { messages, shown = messages, l
   return readPlan(
     nodes,
     list,
-    // Logged turns after the end of the list are removed only if the request has `endIn`, which finds that end. Any
-    // open tool call may get an output, and a user message cancels all open interrupts.
-    { removesTurns: endIn ? "always" : "never", resultsForCalls: "open", dismissesInterrupts: true },
+    {
+      // Only `endIn` can tell that the log has turns after the end of the frontend's list.
+      removesTurns: endIn ? "always" : "never",
+      resultsForCalls: "open", // any open tool call may get an output
+      dismissesInterrupts: true, // a user message cancels all open interrupts
+    },
     {
       thread,
+      // A frontend that has loaded only the last turns is compared with those.
       newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
       convert: (branch) => new BranchRewrite(nodes, thread, branch),
       edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
     },
   );
 }
+
+/** @type {(log: Client, request: ChatRequest) => Promise<Thread>} */
+export const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inCluster(chatId));

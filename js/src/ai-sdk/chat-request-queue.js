@@ -1,12 +1,14 @@
 // Queues the requests that `useChat` makes to the chat transport. Each request sends a message or resumes a reply, and
-// then streams that reply. The SDK starts a request for each message at once, and its `stop()` aborts only the newest
-// one. So here only the oldest request streams, the others wait for their turn, and an abort ends all of them.
+// then streams that reply.
 //
-// A watcher (thread-watcher.js) keeps a chat up to date with its thread. It "joins" the reply of another tab by making
-// the SDK resume. A baseline (edit-baseline.js) records the messages that a chat was last given.
+// For example, the user sends u1, and then u2 while the reply to u1 still streams. The SDK starts both requests at
+// once, and both get their runs at once. But only the oldest request streams, and that for u2 waits for its turn. The
+// SDK's `stop()` aborts only the newest request, so here an abort ends all of them.
 //
-// A message sent during a reply creates a queued run. The active run can "take" that message from its inbox, and
-// reply to it itself (inbox-reply-splitting.js). The queued run then never starts.
+// The run for u1 can also *take* u2 from its inbox, and reply to it itself. The run for u2 then never starts.
+//
+// A *watcher* (thread-watcher.js) keeps a chat up to date with its thread. It *joins* the reply of another tab by
+// making the SDK resume. A *baseline* (edit-baseline.js) records the messages that a chat was last given.
 import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { pause, unlessAborted } from "../platform/timers.js";
 import { cancel } from "./chat-runs.js";
@@ -16,17 +18,18 @@ import { MessageBaseline } from "./edit-baseline.js";
 import { MessageSender } from "./message-sender.js";
 import { unlessDown } from "./outage-timeout.js";
 import { earlierChunks } from "./parts-to-chunks.js";
+import { followTake } from "./reply-events.js";
 import { newestReply } from "./reply-lookup.js";
-import { replyChunks, followTake, streamOf } from "./reply-stream.js";
+import { openingChunks, replyChunks, streamOf } from "./reply-stream.js";
 /** @import { Reply } from "./reply-identity.js" */
 
 /**
- * @typedef {Object} Request an entry of the queue. (The parameter of `send` is another object, which the SDK gives.)
+ * @typedef {Object} Request an entry of the queue
  * @property {Promise<Reply | undefined>} begun resolves when the run exists, or with undefined if there is no reply
  * @property {Reply} [reply] the result of `begun`
  * @property {boolean} [streams] whether the request has had its turn, and the SDK has got the stream of its reply
  * @property {boolean} [isCut] whether the stream ends although its run can go on: the run has taken the next user
- *   message from its inbox, or the reply has nothing to stream. reply-stream.js sets this
+ *   message from its inbox, or the reply has nothing to stream
  * @property {AbortController} over is aborted when the request ends, for any reason
  */
 
@@ -90,11 +93,11 @@ export class ChatRequests {
   /**
    * Creates the run for the last message, and returns the stream of its reply. The run does not wait for the replies of
    * earlier requests, but its stream does.
-   * @param {any} request of the SDK
+   * @param {any} sdkRequest
    */
-  send({ messages: [...messages], abortSignal, ...request }) {
+  send({ messages: [...messages], abortSignal, ...sdkRequest }) {
     abortSignal?.throwIfAborted();
-    const { begun, baseline } = this.sender.send(messages, request, this.#baselines);
+    const { begun, baseline } = this.sender.send(messages, sdkRequest, this.#baselines);
     return this.stream(begun, abortSignal, { baseline, earlier: [...this.requests] });
   }
 
@@ -105,11 +108,11 @@ export class ChatRequests {
    */
   resume(signal, endedWithinMs = 0) {
     signal?.throwIfAborted();
-    const { reply: joining, baseline = this.#baselines[0] } = this.joining ?? {};
-    if (joining instanceof Error) throw joining;
+    const { reply: joined, baseline = this.#baselines[0] } = this.joining ?? {};
+    if (joined instanceof Error) throw joined;
     this.#resumeCount++;
     const begun = this.stopped.then(async () => {
-      if (joining) return joining;
+      if (joined) return joined;
       const thread = await readThread(this.nodes, this.threadId);
       const [run] = thread.runs;
       if (!run) return undefined;
@@ -117,7 +120,7 @@ export class ChatRequests {
       if (endedTooLongAgo) return undefined;
       return newestReply(this, thread);
     });
-    return this.stream(begun, signal, { baseline, replays: true, isShown: joining !== undefined });
+    return this.stream(begun, signal, { baseline, replays: true, isShown: joined !== undefined });
   }
 
   /**
@@ -149,8 +152,8 @@ export class ChatRequests {
       if (reply) {
         request.streams = true;
         this.version++;
-        const first = replays ? [...earlierChunks(reply.parts)] : openingChunks(reply, hasWaited);
-        return streamOf(replyChunks(this, request, reply, first, baseline), over);
+        const firstChunks = replays ? [...earlierChunks(reply.parts)] : openingChunks(reply, hasWaited);
+        return streamOf(replyChunks(this, request, reply, firstChunks, baseline), over);
       }
     } catch (error) {
       // After an abort, the SDK no longer listens for errors. So a watcher reports a failed send.
@@ -219,16 +222,15 @@ export class ChatRequests {
   /**
    * Cancels the run of an aborted request, but only if the user has stopped it. The SDK also aborts when it resumes a
    * second time, and when React unmounts the chat. To tell these apart, this waits one tick: by then, a second resume
-   * has been counted, and an unmount has removed the watcher. So the run is cancelled only if there was no second
-   * resume, and a watcher is still there. A chat without a watcher never cancels its run here.
+   * has been counted, and an unmount has removed the watcher. A chat without a watcher never cancels its run here.
    * @param {Request} request
    */
   async #cancelIfUserStopped({ begun }) {
-    const before = [...this.watchers];
-    const resumes = this.#resumeCount;
+    const watchersAtAbort = [...this.watchers];
+    const resumesAtAbort = this.#resumeCount;
     await pause(0);
-    const watcher = before.find((watcher) => this.watchers.has(watcher));
-    if (!watcher || resumes !== this.#resumeCount) return;
+    const watcher = watchersAtAbort.find((earlier) => this.watchers.has(earlier));
+    if (!watcher || resumesAtAbort !== this.#resumeCount) return;
     const reply = await begun.catch(() => undefined);
     if (!reply?.runId) return;
     const { runId } = reply;
@@ -248,20 +250,3 @@ export class ChatRequests {
  * @param {Request} request
  */
 const endOf = ({ over: { signal } }) => signal.aborted || new Promise((done) => signal.addEventListener("abort", done));
-
-/**
- * Chunks that set the chat's status back to `streaming`. The end of the previous reply has set it to `ready`, although
- * the next request is open, and only a new part changes it again. So these chunks add a part and remove it at once.
- */
-const busyChunks = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
-
-/**
- * Returns the chunks that precede those of a reply's run.
- * @param {Reply} reply
- * @param {boolean} hasWaited whether the request has waited for an earlier one
- */
-function openingChunks(reply, hasWaited) {
-  if (hasWaited && reply.runId && reply.parts.length === 0) return busyChunks;
-  // `first` has the chunks that correct the frontend's copy of the reply.
-  return reply.first ?? [];
-}

@@ -1,22 +1,19 @@
-// A *watched* chat is a chat of the AI SDK that is kept equal to its thread. This file works out which messages it must
-// show for a state of that thread. The list has these pieces:
-//   1. The history, from the log.
-//   2. The reply that the SDK is streaming, or a placeholder for the reply that it will stream.
-//   3. The user messages that wait in the thread's queue, and those that have not reached the log.
+// Works out which messages a chat of the AI SDK must show for a state of its thread. Each function reads what it needs,
+// and returns an update, which thread-watcher.js applies.
 //
 // For example, the log has the user message u1 and its reply a1. Another tab has sent u2, whose reply a2 is running,
-// and u3, which is queued. The chat gets u1 a1 u2, an empty a2, and u3. It then "joins" the run: it streams it into a2.
+// and u3, which waits in the thread's queue. The chat gets the history u1 a1 u2, an empty a2, and u3. It then *joins*
+// the run: it streams it into a2.
 //
-// A run can take queued user messages from its inbox. Each such take (inbox-reply-splitting.js) begins another reply.
+// The run can also *take* u3 from its inbox. Each take begins another reply in the same run, here a3.
 //
-// A `view` (chat-view.js) is one watched chat. Its `conversation` (chat-request-queue.js) has the open requests, which
-// send a message or resume a reply. It also finds the takes, and reads the `loaded` part of the history.
+// A `view` is one chat. Its `conversation` has the SDK's open requests, which send a message or resume a reply.
 import { readRun } from "../cluster/api-paths.js";
-import { userMessagesOf } from "./chat-view.js";
 import { withUnsentDecisions } from "./frontend-decisions.js";
 import { replyAfter, splitAt } from "./inbox-reply-splitting.js";
 import { replyOf } from "./reply-identity.js";
 import { toUIMessages } from "./to-ui-messages.js";
+import { trailingUserMessages, concatUnique, withQueue, withReplyPlaceholder } from "./watched-message-list.js";
 /** @import { Thread } from "../types.js" */
 /** @import { Request } from "./chat-request-queue.js" */
 /** @import { ChatView } from "./chat-view.js" */
@@ -38,24 +35,24 @@ export async function updateWithoutRequest(view, thread) {
   const { conversation, readOptions } = view;
   const [run] = thread.runs;
   // `tail` is the number of the run's events. A run without events has nothing to stream yet.
-  const joins = run?.tail > 0 && !view.streamed.has(run.runId);
-  if (run && !run.ended && !joins) return undefined; // the end of the run refreshes again
+  const mustJoin = run?.tail > 0 && !view.streamed.has(run.runId);
+  if (run && !run.ended && !mustJoin) return undefined; // the end of the run refreshes again
 
   // A run with takes has several replies. The chat streams the last one, and gets the others as history.
-  const takes = joins ? await conversation.takes.inNewest(thread, readOptions.signal) : [];
+  const takes = mustJoin ? await conversation.takes.inNewest(thread, readOptions.signal) : [];
   if (takes.length > 0) {
     const reply = replyAfter(run.runId, takes[takes.length - 1]);
-    const show = await updateWithTakes(view, reply, thread, takes);
+    const showMessages = await updateWithTakes(view, reply, thread, takes);
     return () => {
-      show();
+      showMessages();
       view.join(reply);
     };
   }
   const messages = toUIMessages(
     // To join the run, the chat needs the history only up to its first event, which has the user message.
-    await conversation.loaded.read(thread, { ...readOptions, at: joins ? 1 : undefined }),
+    await conversation.loaded.read(thread, { ...readOptions, at: mustJoin ? 1 : undefined }),
   );
-  if (!joins) return () => showHistory(view, messages, thread);
+  if (!mustJoin) return () => showHistory(view, messages, thread);
   return () => {
     const reply = replyOf(run.runId, messages);
     view.show(() => withQueue(view, withReplyPlaceholder(messages, reply), thread));
@@ -66,23 +63,23 @@ export async function updateWithoutRequest(view, thread) {
 /**
  * Prepares the update of the messages around the reply of the oldest request. The end of the request refreshes again.
  * @param {ChatView} view
- * @param {Request} request `streams` says that the SDK is writing its reply. Aborting `over` ends the request
+ * @param {Request} request aborting its `over` ends it
  * @param {Thread} thread
  * @returns {Promise<Update | undefined>}
  */
-export async function updateAroundRequest(view, { reply, streams, over }, thread) {
+export async function updateAroundRequest(view, { reply, streams: isStreaming, over }, thread) {
   const { conversation, readOptions } = view;
-  // There is nothing to stream if the request has no run, or if its reply `isSilent`. A reply is silent, for example,
-  // if the agent replies to this message together with the next one.
+  // A silent reply has nothing to stream, for example because the agent replies to two messages at once.
   if (!reply?.runId || reply.isSilent) return undefined;
   // `from` is the offset in the run at which the reply begins. Only a take makes it greater than 0.
   const { runId, messageId, from = 0 } = reply;
   const isNewest = runId === thread.runs[0]?.runId;
   const takes = isNewest ? await conversation.takes.inNewest(thread, readOptions.signal) : [];
-  if (takes.length > 0) return updateWithTakes(view, reply, thread, takes, streams);
-  if (streams) return () => isNewest && showQueueBehind(view, messageId, thread);
+  if (takes.length > 0) return updateWithTakes(view, reply, thread, takes, isStreaming);
+  if (isStreaming) return () => isNewest && showQueueBehind(view, messageId, thread);
 
-  // If the run is still queued, an earlier run is before it, such as that of another tab. The chat must join that reply
+  // The request does not stream yet. Its run is queued, was skipped, or has started.
+  // If it is still queued, an earlier run is before it, such as that of another tab. The chat must join that reply
   // first. The SDK can stop only its newest request, so end this request now.
   const endRequest = () => over.abort();
   if (thread.queued?.some((run) => run.runId === runId)) return endRequest;
@@ -95,7 +92,7 @@ export async function updateAroundRequest(view, { reply, streams, over }, thread
   const branch = await conversation.loaded.read(thread, { ...readOptions, runId, at: from + 1 });
   const messages = withReplyPlaceholder(toUIMessages(branch), reply);
   if (isNewest) return () => view.show(() => withQueue(view, messages, thread));
-  return () => view.show((shown) => concatUnique(messages, afterLastReply(shown)));
+  return () => view.show((shown) => concatUnique(messages, trailingUserMessages(shown)));
 }
 
 /**
@@ -130,10 +127,10 @@ function showQueueBehind(view, replyId, thread) {
  * @param {Reply} reply
  * @param {Thread} thread
  * @param {import("./inbox-reply-splitting.js").Take[]} takes
- * @param {boolean} [streams] whether the SDK writes the reply
+ * @param {boolean} [isStreaming] whether the SDK writes the reply
  * @returns {Promise<Update>}
  */
-async function updateWithTakes(view, reply, thread, takes, streams) {
+async function updateWithTakes(view, reply, thread, takes, isStreaming) {
   const { conversation, readOptions } = view;
   const branch = await conversation.loaded.read(thread, readOptions);
   // In an open run, a tool call that a take has followed can still get its result. Given the first take, `splitAt`
@@ -142,46 +139,7 @@ async function updateWithTakes(view, reply, thread, takes, streams) {
   const { before, after } = splitAt(reply, branch, firstTakeIfOpen);
   return () =>
     view.show((shown) => {
-      const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
+      const streamed = isStreaming ? shown.filter(({ id }) => id === reply.messageId) : [];
       return withQueue(view, [...withReplyPlaceholder([...before, ...streamed], reply), ...after], thread);
     });
 }
-
-/**
- * Adds the user messages that wait for their turn, and those that have not reached the log.
- * @param {ChatView} view
- * @param {any[]} messages
- * @param {Thread} thread
- */
-function withQueue(view, messages, { queued = [] }) {
-  return concatUnique(messages, [...queued.flatMap(userMessagesOf), ...view.conversation.sender.unsent]);
-}
-
-/**
- * Returns two lists of messages as one, with each id once.
- * @param {any[]} messages
- * @param {any[]} later
- */
-export function concatUnique(messages, later) {
-  const ids = new Set(messages.map(({ id }) => id));
-  const all = [...messages];
-  for (const message of later) {
-    if (!ids.has(message.id)) all.push(message);
-    ids.add(message.id);
-  }
-  return all;
-}
-
-/**
- * Adds a placeholder for a reply. Without it, the SDK would put the reply behind the queued user messages.
- * @param {any[]} messages
- * @param {Reply} reply
- */
-const withReplyPlaceholder = (messages, { messageId, parts }) =>
-  concatUnique(messages, [{ id: messageId, role: "assistant", parts }]);
-
-/**
- * Returns the user messages at the end of a list, whose replies come later.
- * @param {any[]} messages
- */
-const afterLastReply = (messages) => messages.slice(messages.findLastIndex(({ role }) => role === "assistant") + 1);

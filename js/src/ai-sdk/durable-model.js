@@ -7,9 +7,10 @@
 // `loop` (agent-loop.js) is the state of one execution of the SDK's agent loop, and `loop.steps` runs its steps. An
 // `attempt` is one execution of a step's function: it streams the text to the log, and collects the events and the
 // tokens for the step record.
-import { markOf } from "../conversation/prompt-attachment-hashes.js";
+import { markOf as attachmentFieldsOf } from "../conversation/prompt-attachment-hashes.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
+import { ModelReplyStream } from "./model-reply-stream.js";
 import { withShortId, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
 import { restoreReply } from "./stored-reply-decoding.js";
@@ -36,21 +37,6 @@ export function durableModel(loop, model) {
 }
 
 /**
- * Returns a stub model with an empty reply. With it, the SDK makes a result without a request to the provider.
- * @param {any} model
- */
-export function silentModel({ specificationVersion, provider, modelId }) {
-  const stream = new ReadableStream({
-    start(out) {
-      out.enqueue({ type: "finish", finishReason: { unified: "stop" }, usage: { inputTokens: {}, outputTokens: {} } });
-      out.close();
-    },
-  });
-  const supportedUrls = { "*/*": [/^/] }; // so the SDK downloads no file
-  return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
-}
-
-/**
  * One call of the SDK to a model. The reply comes from the provider, or from a record:
  *   - From the provider: `#callProvider` opens the SDK's stream, and passes the parts on until the first tool call or
  *     `finish`. It buffers the rest. When the record is stored, `#sendReply` gives the SDK the buffered parts.
@@ -67,15 +53,9 @@ class ModelCall {
   #respond = () => {};
   /**
    * The stream that the SDK reads, once it has one.
-   * @type {ReadableStreamDefaultController | undefined}
+   * @type {ModelReplyStream | undefined}
    */
   #sdkStream;
-  /**
-   * The stream of the provider.
-   * @type {ReadableStreamDefaultReader | undefined}
-   */
-  #providerReader;
-  #cancelled = false;
   /** Whether this host has called the provider. */
   #calledProvider = false;
   /**
@@ -108,11 +88,11 @@ class ModelCall {
     return new Promise((respond, reject) => {
       this.#respond = respond;
       this.#sendReply().then(
-        () => this.#close(),
+        () => this.#sdkStream?.close(),
         (error) => {
           if (!this.#sdkStream) return reject(error);
-          this.#enqueue({ type: "error", error });
-          this.#close();
+          this.#sdkStream.enqueue({ type: "error", error });
+          this.#sdkStream.close();
         },
       );
     });
@@ -125,7 +105,8 @@ class ModelCall {
     // that by a comparison with `lastReply`.
     this.#loop.lastReply = this.#liveReply ?? { parts, calls };
     if (!this.#calledProvider) this.#openSdkStream({});
-    for (const part of this.#calledProvider ? this.#bufferedParts : parts) this.#enqueue(part);
+    const unsentParts = this.#calledProvider ? this.#bufferedParts : parts;
+    for (const part of unsentParts) this.#sdkStream?.enqueue(part);
   }
 
   /** Returns the reply of the next model step. It skips the failures that earlier hosts have stored. */
@@ -137,10 +118,9 @@ class ModelCall {
     for (;;) {
       try {
         return await this.#loop.steps.model((attempt) => this.#callProvider(attempt), {
-          // `recall` restores a stored reply on a later host.
-          // `streams`: the SDK's callbacks see the reply before the step ends, and can call steps of their own. These
-          // callbacks do not run during a replay, so a later host need not repeat those steps.
-          recall: restoreReply,
+          recall: restoreReply, // for a later host
+          // The SDK's callbacks see the reply before the step ends, and can call steps of their own. These callbacks do
+          // not run during a replay, so `streams` says that a later host need not repeat those steps.
           streams: true,
           usageOf: usageOfReply,
         });
@@ -163,9 +143,8 @@ class ModelCall {
     abortSignal.throwIfAborted();
     // Until the tokens are known, the usage has only the name of the model.
     attempt.usage = [usageOf(this.#model)];
-    // The `mark` is some extra fields for the step record. They name the prompt's attachments, so that later runs can
-    // find an attachment that the provider has rejected.
-    attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
+    // The record names the attachments of the prompt, so that later runs can find one that the provider has rejected.
+    attempt.mark = await attachmentFieldsOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions)
       await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
 
@@ -175,9 +154,8 @@ class ModelCall {
       abortSignal,
     );
     const reader = stream.getReader();
-    this.#providerReader = reader;
     const recorder = new ReplyRecorder(attempt, this.#loop.tools, this.#loop.takenIds);
-    this.#openSdkStream(response);
+    this.#openSdkStream(response, (reason) => reader.cancel(reason).catch(() => {}));
     try {
       for (;;) {
         const next = await reader.read();
@@ -209,36 +187,16 @@ class ModelCall {
   #forwardOrBuffer(part) {
     const mustWait = this.#bufferedParts.length > 0 || part.type === "tool-call" || part.type === "finish";
     if (mustWait) this.#bufferedParts.push(part);
-    else this.#enqueue(part);
+    else this.#sdkStream?.enqueue(part);
   }
 
   /**
    * Resolves `doStream` with a new stream for the SDK.
    * @param {object} response the other fields of the provider's response
+   * @param {(reason: unknown) => void} [onCancel]
    */
-  #openSdkStream(response) {
-    const stream = new ReadableStream({
-      start: (controller) => {
-        this.#sdkStream = controller;
-      },
-      cancel: (reason) => {
-        this.#cancelled = true;
-        this.#providerReader?.cancel(reason).catch(() => {});
-      },
-    });
-    this.#respond({ ...response, stream });
-  }
-
-  /**
-   * Gives the SDK a part. A stream can call its readers synchronously, and the steps that they start must not count as
-   * steps inside the model's step. So this enters the scope of the loop.
-   * @param {any} part
-   */
-  #enqueue(part) {
-    if (!this.#cancelled) this.#loop.scope.enter(() => this.#sdkStream?.enqueue(part));
-  }
-
-  #close() {
-    if (!this.#cancelled) this.#sdkStream?.close();
+  #openSdkStream(response, onCancel) {
+    this.#sdkStream = new ModelReplyStream(this.#loop.scope, onCancel);
+    this.#respond({ ...response, stream: this.#sdkStream.readable });
   }
 }

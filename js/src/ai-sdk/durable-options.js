@@ -3,7 +3,8 @@
 import { attachmentsOf } from "../conversation/attachment-parts.js";
 import { withNotes } from "../conversation/rejected-attachment-notes.js";
 import { checkApprovals } from "./approval-guards.js";
-import { durableModel, silentModel } from "./durable-model.js";
+import { durableModel } from "./durable-model.js";
+import { silentModel } from "./silent-model.js";
 import { durableTool, durableRepair } from "./durable-tools.js";
 import { rejectUnrecordedOptions, checkNoRepeat } from "./invoke-argument-checks.js";
 /** @import { Steps } from "../types.js" */

@@ -4,66 +4,67 @@
 import { StepFailed } from "../steps/errors.js";
 import { encode } from "../value-codec.js";
 import { outputMetadata } from "./tool-result-metadata.js";
+/** @import { Attempt } from "../types.js" */
 /** @import { AgentLoop } from "./agent-loop.js" */
 
 /**
  * Returns a tool whose calls are steps. A tool of the frontend or of the provider stays as it is.
- * @param {AgentLoop} loop
+ * @param {AgentLoop} loop the state of one `invoke`
  * @param {string} name
  * @param {any} tool
  * @param {boolean} repeat whether a new host may run a call again that was cut off. The option `noRepeat` turns it off
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
-  // `loop` is the state of one `invoke`. `steps` (steps/agent-loop-steps.js) runs its steps. `steps.signal` aborts
-  // when the loop must end.
   const { steps } = loop;
-  const { toolTimeoutMs: timeoutMs } = steps;
-  const settings = {
+  const stepOptions = {
     repeat,
-    timeoutMs,
+    timeoutMs: steps.toolTimeoutMs,
     // When the loop ends, a tool that still runs is stopped in the same way as by a timeout.
     endsWith: steps.signal,
     // `toModelOutput` gets the result before it becomes JSON, so types such as Date and Map must survive a takeover.
     exact: tool.toModelOutput !== undefined,
-    // Returns the metadata of the result event.
     metadata: outputMetadata,
     // The step record stores what the tool changes in the SDK's context objects.
     watch: { context: loop.context, tool: name },
   };
+
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     const { toolCallId } = options;
-    // This step stores the call's result. `executed` keeps the loop from storing it again when the SDK reports it.
+    // This step stores the call's result, so the loop must not store it again when the SDK reports it.
     loop.executed.add(toolCallId);
-    // `limitsTools` says that the SDK's own option `timeout` limits single tools. Without that, the SDK's signal aborts
-    // only when the whole loop ends, so `endWith` makes `steps.signal` abort with it.
+    // Unless the SDK has timeouts for single tools, its signal aborts only when the whole loop must end.
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
-    const earlierOutcome = steps.reuse(toolCallId); // this run may have executed an approved call already
+
+    // This run may have executed an approved call already.
+    const earlierOutcome = steps.reuse(toolCallId);
     if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
-    // If the approver has edited the call's input, `edit` has the events that write the new input to the log.
-    const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
-    return steps
-      .tool(
-        toolCallId,
-        (attempt) => {
-          // The schema of the tool can have changed the input. The log gets what the tool gets: `changeOf` returns the
-          // events that write the call again, or none if the input is the same.
-          const json = jsonOf(input);
-          if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
-          const { step } = attempt;
-          // `timeoutMs` is runlog's timeout, which aborts `step.signal`. That signal also follows the end of the loop,
-          // so the SDK's signal is needed beside it only for the SDK's own tool timeouts.
-          let { abortSignal } = options;
-          if (timeoutMs !== undefined) {
-            abortSignal = loop.limitsTools ? AbortSignal.any([abortSignal, step.signal]) : step.signal;
-          }
-          return finalOutputOf(tool.execute(input, { ...options, abortSignal, step }));
-        },
-        { ...settings, edit },
-      )
-      .catch(rethrowAsRecorded);
+
+    const callTool = (/** @type {Attempt} */ attempt) => {
+      // The schema of the tool can have changed the model's input. The log then gets the call again, with this input.
+      const json = jsonOf(input);
+      if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
+      const { step } = attempt;
+      const abortSignal = signalForTool(loop, options.abortSignal, step);
+      return finalOutputOf(tool.execute(input, { ...options, abortSignal, step }));
+    };
+    // If the approver has edited the call's input, these events write the new input to the log.
+    const editEvents = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
+    return steps.tool(toolCallId, callTool, { ...stepOptions, edit: editEvents }).catch(rethrowAsRecorded);
   };
   return { ...tool, execute };
+}
+
+/**
+ * Returns the signal that a tool gets. A tool can have two timeouts: the SDK's (`limitsTools`) aborts `sdkSignal`, and
+ * runlog's (`toolTimeoutMs`) aborts `step.signal`. Both signals also abort when the loop ends.
+ * @param {AgentLoop} loop
+ * @param {AbortSignal} sdkSignal
+ * @param {{ signal: AbortSignal }} step
+ */
+function signalForTool(loop, sdkSignal, step) {
+  if (loop.steps.toolTimeoutMs === undefined) return sdkSignal;
+  return loop.limitsTools ? AbortSignal.any([sdkSignal, step.signal]) : step.signal;
 }
 
 /**
@@ -75,7 +76,7 @@ export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
     const { toolCallId, providerMetadata } = failure.toolCall;
     // If the id of the call was too long for the log, this metadata has the original one. The repaired call keeps it.
-    const runlog = providerMetadata?.runlog;
+    const idMetadata = providerMetadata?.runlog;
     return loop.steps
       .step(
         `repair:${toolCallId}`,
@@ -83,7 +84,8 @@ export function durableRepair(loop, repair) {
           const call = await repair(failure);
           if (!call) return null;
           attempt.emit(...loop.changeOf({ ...call, toolCallId }));
-          return { ...call, toolCallId, ...(runlog && { providerMetadata: { ...call.providerMetadata, runlog } }) };
+          if (!idMetadata) return { ...call, toolCallId };
+          return { ...call, toolCallId, providerMetadata: { ...call.providerMetadata, runlog: idMetadata } };
         },
         { endsWith: loop.steps.signal },
       )

@@ -18,6 +18,17 @@ export const marked = (mark) => ({ "ai-sdk": mark });
  */
 export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
 
+/**
+ * Returns the field `metadata` of an event, or nothing if it would be empty.
+ * @param {Record<string, unknown>} facts that only the AI SDK understands. They become the mark
+ * @param {Record<string, unknown>} [others] further fields of the metadata
+ */
+export function metadataOf(facts, others) {
+  const given = Object.entries(facts).filter(([, value]) => value !== undefined && value !== null);
+  const metadata = { ...others, ...(given.length > 0 && marked(Object.fromEntries(given))) };
+  return Object.keys(metadata).length > 0 ? { metadata } : undefined;
+}
+
 /** @typedef {PartMark & CallMark & InterruptMark & MessageMark} Mark */
 
 /**

@@ -12,7 +12,7 @@
 // saved them. So if the app saves redacted replies, the model gets that form.
 import { inputLimit } from "../client/attachment-size-check.js";
 import { fromUIMessage } from "./from-ui-messages.js";
-import { replyIdOf } from "./reply-identity.js";
+import { isRestOfPurgedReply, withoutRestOfReply } from "./purged-reply-rest.js";
 import { toUIMessages } from "./to-ui-messages.js";
 /** @import { BranchRewrite } from "./branch-rewrite.js" */
 
@@ -42,20 +42,23 @@ export async function withRows(rewrite, { kept, rows, missing, last, body, mayBr
   const withRowsFrom = (/** @type {number} */ start) =>
     merged.filter((message, i) => i >= start || !added.has(message));
 
-  // Two limits say from where on rows can be added. Those before `firstFitting` do not fit into the input. Those before
-  // `endOfKept` lie between logged messages or before them, and so need a new branch.
+  // The rows before `firstFitting` do not fit into the input of a run.
   const room = inputLimit - reservedBytes - bytesOf(body);
   const firstFitting = firstThatFits(merged, room);
-  const endOfKept = merged.indexOf(kept.at(-1)) + 1;
-  const wantsBranch = mayBranch && merged.slice(firstFitting, endOfKept).some((message) => added.has(message));
-  // The input of a new branch can need copies of logged messages, so its size is checked again.
-  const beginsBranch = wantsBranch && bytesOf((await rewrite.to(withRowsFrom(firstFitting))).messages) <= room;
-  const conversation = withRowsFrom(beginsBranch ? firstFitting : Math.max(firstFitting, endOfKept));
+
+  // The rows before `afterLogged`, like u2 and a2, need a new branch. Its input also has copies of logged messages,
+  // like u3 and a3, so the size is checked again.
+  const afterLogged = merged.indexOf(kept.at(-1)) + 1;
+  const wantsBranch = mayBranch && merged.slice(firstFitting, afterLogged).some((message) => added.has(message));
+  const branchInput = wantsBranch ? await rewrite.to(withRowsFrom(firstFitting)) : undefined;
+  const beginsBranch = branchInput !== undefined && bytesOf(branchInput.messages) <= room;
+  const firstRow = beginsBranch ? firstFitting : Math.max(firstFitting, afterLogged);
+  const conversation = withRowsFrom(firstRow);
 
   // After a purge, the log can begin with the rest of a reply, which the rows now repeat. Removing that rest needs a
   // new branch, too. That is cheap if one begins anyway, or if the log has nothing else.
-  const mayRemoveFirst = mayBranch && (beginsBranch || kept.length === 1);
-  return mayRemoveFirst ? withoutRestOfReply(conversation, kept, rows) : conversation;
+  const mayRemoveRest = mayBranch && (beginsBranch || kept.length === 1);
+  return mayRemoveRest ? withoutRestOfReply(conversation, kept, rows) : conversation;
 }
 
 /**
@@ -63,13 +66,6 @@ export async function withRows(rewrite, { kept, rows, missing, last, body, mayBr
  * @param {any} row
  */
 const hasContent = (row) => toUIMessages(fromUIMessage(row)).length > 0;
-
-/**
- * If retention has purged the start of a turn, the log begins with the rest of a reply. Its real id was stored with the
- * purged user message, so it has the default id.
- * @param {any} message
- */
-const isRestOfPurgedReply = (message) => message?.id === replyIdOf();
 
 /**
  * Puts each added row before the next row that the log has. So a reply without a row stays behind its user message.
@@ -82,22 +78,22 @@ const isRestOfPurgedReply = (message) => message?.id === replyIdOf();
 function insertRows(logged, rows, added) {
   const ids = new Set(logged.map(({ id }) => id));
   /** The added rows since the last row that the log has. */
-  const waiting = [];
+  const unplaced = [];
   /**
    * The rows to insert before each logged message, by its id.
    * @type {Map<string, any[]>}
    */
-  const before = new Map();
+  const rowsBefore = new Map();
   for (const row of new Set(rows)) {
-    if (added.has(row)) waiting.push(row);
-    else if (ids.has(row?.id) && !before.has(row.id)) {
+    if (added.has(row)) unplaced.push(row);
+    else if (ids.has(row?.id) && !rowsBefore.has(row.id)) {
       // The rest of a purged reply matches no row, but is newer than the purged rows. So the first rows go before it.
-      const goesToStart = before.size === 0 && isRestOfPurgedReply(logged[0]);
+      const goesToStart = rowsBefore.size === 0 && isRestOfPurgedReply(logged[0]);
       const nextId = goesToStart ? logged[0].id : row.id;
-      before.set(nextId, waiting.splice(0));
+      rowsBefore.set(nextId, unplaced.splice(0));
     }
   }
-  return [...logged.flatMap((message) => [...(before.get(message.id) ?? []), message]), ...waiting];
+  return [...logged.flatMap((message) => [...(rowsBefore.get(message.id) ?? []), message]), ...unplaced];
 }
 
 /**
@@ -113,23 +109,6 @@ function firstThatFits(messages, room) {
     if (messages[i].role === "user") start = i;
   }
   return 0;
-}
-
-/**
- * Removes the rest of a purged reply from the start of a conversation, if the whole reply has been copied from the
- * table. Otherwise the conversation would have that text twice.
- *
- * For example, the log is `rest` u2 a2, where `rest` is the end of a1. The merge has given u1 a1 `rest` u2 a2 u3.
- * `copied` is what precedes the second logged message: u1 a1. It has a reply, so the result is u1 a1 u2 a2 u3.
- * @param {any[]} conversation
- * @param {any[]} logged
- * @param {any[]} rows
- */
-function withoutRestOfReply(conversation, [first, second], rows) {
-  if (!isRestOfPurgedReply(first) || rows.some((row) => row?.id === first.id)) return conversation;
-  const others = conversation.filter((message) => message !== first);
-  const copied = second ? others.slice(0, others.indexOf(second)) : others;
-  return copied.some(({ role }) => role === "assistant") ? others : conversation;
 }
 
 /**

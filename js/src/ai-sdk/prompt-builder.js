@@ -6,11 +6,9 @@
 //   assistant message   text, call of `find`
 //   tool message        result of `find`
 //   assistant message   text
-//
-// The parts must get the order in which the SDK first gave them to the model. A provider signs its reasoning together
-// with the prompt, so it can reject a prompt that does not begin with the one before.
 import { decode, typesKey } from "../value-codec.js";
 import { markOf } from "./event-metadata.js";
+import { ModelCall, rankOfResult } from "./model-call-messages.js";
 import { contentOf, toolCallPart, outputOf } from "./model-message-parts.js";
 import { partPositions } from "./to-ui-messages.js";
 import { defined } from "./ui-message-parts.js";
@@ -25,7 +23,7 @@ export class PromptBuilder {
   /** @type {Map<string | undefined, ModelCall>} */
   #modelCallsById = new Map();
   /** @type {ProviderResult[]} */
-  #providerResults = [];
+  #unplacedResults = [];
   /** The metadata of each tool result and its index in the log, by the id of its tool call. */
   #loggedResults;
   #tools;
@@ -48,10 +46,12 @@ export class PromptBuilder {
 
   /** @param {any[]} parts of a reply from `toUIMessages`, which begins each model call with a `step-start` */
   async addReply(parts) {
-    // `endOfReply` gets the results of a provider's tools whose own model call has no `step-start`.
-    const endOfReply = new ModelCall();
-    let modelCall = endOfReply;
+    // If a model call has sent nothing but the result of a provider's tool, the reply has no `step-start` for it. Such
+    // results go into this extra model call at the end of the reply.
+    const extraModelCall = new ModelCall();
+    let modelCall = extraModelCall;
     for (const part of parts) {
+      // The log says which model call has sent the part, and at which position.
       const { step: modelCallId, index = 0 } = partPositions.get(part) ?? {};
       if (part.type === "step-start") {
         modelCall = new ModelCall();
@@ -60,16 +60,16 @@ export class PromptBuilder {
       } else if (part.toolCallId === undefined) {
         for (const content of contentOf(part)) modelCall.addToAssistant(index, content);
       } else {
-        await this.#addToolCall(part, { modelCall, index, endOfReply });
+        await this.#addToolCall(part, { modelCall, index, extraModelCall });
       }
     }
-    this.#entries.push(endOfReply);
+    this.#entries.push(extraModelCall);
   }
 
   /** Returns the finished prompt, without empty messages. */
   messages() {
-    for (const { modelCallId, endOfReply, index, result } of this.#providerResults) {
-      const modelCall = this.#modelCallsById.get(modelCallId) ?? endOfReply;
+    for (const { modelCallId, extraModelCall, index, result } of this.#unplacedResults) {
+      const modelCall = this.#modelCallsById.get(modelCallId) ?? extraModelCall;
       modelCall.addToAssistant(index, result);
     }
     return this.#entries
@@ -109,7 +109,7 @@ export class PromptBuilder {
   #addProviderResult(result, metadata, call) {
     const { step: modelCallId, index = 0 } = markOf({ metadata });
     if (modelCallId === undefined) call.modelCall.addToAssistant(call.index, result);
-    else this.#providerResults.push({ result, modelCallId, index, endOfReply: call.endOfReply });
+    else this.#unplacedResults.push({ result, modelCallId, index, extraModelCall: call.extraModelCall });
   }
 }
 
@@ -117,8 +117,7 @@ export class PromptBuilder {
  * @typedef {Object} Location where a tool call is in its reply
  * @property {ModelCall} modelCall
  * @property {number} index its position in that model call, or 0 if the log does not say
- * @property {ModelCall} endOfReply an extra, usually empty model call. If a model call has sent nothing but the result
- *   of a provider's tool, the UI message has no `step-start` for it, and the result goes here
+ * @property {ModelCall} extraModelCall
  */
 
 /**
@@ -126,55 +125,8 @@ export class PromptBuilder {
  * @property {object} result
  * @property {string} modelCallId
  * @property {number} index its position in that model call
- * @property {ModelCall} endOfReply
+ * @property {ModelCall} extraModelCall
  */
-
-/** The two messages of one model call. Their parts are sorted by rank, and equal ranks keep their order. */
-class ModelCall {
-  /** @type {Array<{ rank: number, part: object }>} */
-  #assistantParts = [];
-  /** @type {Array<{ rank: number, part: object }>} */
-  #toolParts = [];
-
-  /**
-   * @param {number} rank the index at which the model has sent the part
-   * @param {object} part
-   */
-  addToAssistant(rank, part) {
-    this.#assistantParts.push({ rank, part });
-  }
-
-  /**
-   * @param {number} rank see `rankOfResult`
-   * @param {object} part
-   */
-  addToTool(rank, part) {
-    this.#toolParts.push({ rank, part });
-  }
-
-  /**
-   * Adds the approval request of a tool call directly behind that call, and the response to it.
-   * @param {number} rankOfCall
-   * @param {any} part of a UI message
-   */
-  addApproval(rankOfCall, { toolCallId, approval, providerExecuted }) {
-    const { id: approvalId, approved, reason, signature, inputSchemaInput } = approval;
-    const request = defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput });
-    const response = defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted });
-    this.addToAssistant(rankOfCall, request);
-    this.addToTool(0, response); // the lowest rank, so it precedes the result of its call
-  }
-
-  messages() {
-    return [
-      { role: "assistant", content: sortedByRank(this.#assistantParts) },
-      { role: "tool", content: sortedByRank(this.#toolParts) },
-    ];
-  }
-}
-
-/** @param {Array<{ rank: number, part: object }>} parts */
-const sortedByRank = (parts) => parts.sort((a, b) => a.rank - b.rank).map(({ part }) => part);
 
 /**
  * Reports whether the prompt needs the approval request of a tool call, and the response to it. It does in two cases:
@@ -194,19 +146,4 @@ const needsApprovalParts = ({ state, approval, providerExecuted }) =>
 function needsResult({ state, providerExecuted }) {
   if (providerExecuted) return state === "output-available" || state === "output-error";
   return state !== "approval-responded";
-}
-
-/**
- * Returns the rank of a result in a tool message, so that results have the order that the SDK gave them:
- *   1. The results of calls without an approval request, in the order of their calls.
- *   2. The results of approved calls, in the order of the log. The run with the decisions has added them as they ended.
- *   3. The denials, which that run has added last.
- * @param {any} part
- * @param {number} logIndex the index of the result among the messages of the log
- */
-function rankOfResult({ approval, toolCallId }, logIndex) {
-  // A call can be denied without any request. Its `approval` is then made up, and has the id of the call.
-  const wasRequested = approval && approval.id !== toolCallId;
-  if (!wasRequested) return 0;
-  return approval.approved ? 1 + logIndex : Number.MAX_SAFE_INTEGER;
 }

@@ -3,12 +3,9 @@
 //
 // AG-UI has no fields for some details of the SDK's parts, such as their order and provider metadata. Events carry
 // those in a "mark", which is `metadata["ai-sdk"]` (event-metadata.js).
-//
-// The recorder writes through the step's `Attempt`. `say` streams text to readers at once, and `endWith` sets the
-// metadata of that message's END event. `emit` buffers events until the step record is stored, and `emitted` counts
-// them.
 import { callEvents, resultEvent } from "../events.js";
 import { toBase64 } from "../value-codec.js";
+import { isCutOff } from "./cut-off-reply-check.js";
 import { marked } from "./event-metadata.js";
 import { outputMetadata } from "./tool-result-metadata.js";
 /** @import { Attempt, Json, Kind } from "../types.js" */
@@ -55,7 +52,8 @@ export class ReplyRecorder {
   #parentMessageId;
 
   /**
-   * @param {Attempt} attempt
+   * @param {Attempt} attempt of the step. Its `say` streams text at once, and its `emit` buffers events until the step
+   *   record is stored
    * @param {Json | undefined} tools
    * @param {Set<string>} takenIds the ids of the open calls of earlier replies
    */
@@ -89,6 +87,7 @@ export class ReplyRecorder {
       case "file":
       case "reasoning-file":
         return this.#addActivity(part);
+      // These parts are only for the live SDK.
       case "tool-input-start":
       case "tool-input-delta":
       case "tool-input-end":
@@ -222,7 +221,9 @@ export class ReplyRecorder {
       ...outputMetadata(result),
       ...marked(this.#nextMark({ providerMetadata })),
     };
-    this.#record({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
+    const format = typeof result === "string" ? "text" : "json";
+    const indexOfNextEvent = this.#attempt.emitted;
+    this.#record({ ...part, result: format, event: indexOfNextEvent });
     this.#attempt.emit(resultEvent(toolCallId, result, metadata));
     return part;
   }
@@ -235,7 +236,8 @@ export class ReplyRecorder {
     const { sourceType, id, data, ...content } = part;
     if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
     if (data) content.url = urlOf(part);
-    this.#record(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
+    const indexOfNextEvent = this.#attempt.emitted;
+    this.#record(data ? { ...part, data: data.type, event: indexOfNextEvent } : part);
     const messageId = `${this.#attempt.id}-${this.#nextIndex}`;
     this.#attempt.emit({
       type: "ACTIVITY_SNAPSHOT",
@@ -246,22 +248,6 @@ export class ReplyRecorder {
     });
     return part;
   }
-}
-
-/**
- * Reports whether a stream has broken off. The provider's package then still sends a `finish` part, and packages for
- * earlier versions of the SDK leave out its finish reason. But some servers never give a reason. So a stream without
- * one counts as complete if it has token counts, except for Google, which sends those in each chunk.
- * @param {any} finish
- * @param {string} provider
- */
-function isCutOff({ finishReason, usage }, provider) {
-  const { unified = finishReason, raw } = finishReason ?? {};
-  if (unified === "interrupted") return true;
-  const hasNoReason = unified === "unknown" || (finishReason?.unified === "other" && !raw);
-  const outputTokens = usage?.outputTokens; // an object with `total`, or a plain number in older packages
-  const hasOutputTokens = outputTokens?.total ?? outputTokens > 0;
-  return hasNoReason && (provider.startsWith("google") || !hasOutputTokens);
 }
 
 /**

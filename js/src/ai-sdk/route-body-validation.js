@@ -1,23 +1,14 @@
 // Validates the body that a frontend has posted to an app's chat route. The route uses its own key, which the cluster
-// trusts. So the limits that the cluster would apply to a frontend's ticket are applied here.
+// trusts. So the limits that the cluster would apply to a frontend's ticket are applied here: only with the option
+// `trusted` may the sender write system messages and replies, or decide on restricted interrupts.
 //
-// The body is `{ id, messages }`, or `{ id, messages, message }` with the new message apart. Three options of the route
-// say how to read it:
-//   - `trusted`: the sender may write system messages and replies, and may decide on restricted interrupts.
-//   - `fromTable`: the earlier messages are rows of the app's database. Those that the thread lacks are copied into it.
-//   - `fromPage`: the earlier messages are the frontend's list. The new message follows its end, even on an older
-//     branch.
-//
-// The last message is a user message, or a reply that the frontend posts again with approvals or tool outputs.
-//
-// A *row* is a message in the app's database. *Logged* messages are UI messages that are built from the log. In the
-// examples, u1 is a user message, and a1 is its reply.
+// The body is `{ id, messages }`, or `{ id, messages, message }` with the last message apart. That is a user message,
+// or a reply that the frontend posts again with approvals or tool outputs. With the option `fromTable`, the app has put
+// the rows of its own table into `messages`. In the example, u1 is a user message, and a1 is its reply.
 import { isRestricted } from "../conversation/interrupts-and-decisions.js";
 import { sameCall } from "./frontend-decisions.js";
-import { withRows, keptBefore } from "./history-row-merge.js";
-import { missingRows } from "./missing-history-rows.js";
-import { Refusal, isName, isMessage, isInstruction, isTurn, checked, messagesOf } from "./posted-ui-messages.js";
-import { replyIdOf, withReplyId } from "./reply-identity.js";
+import { Refusal, isName, isMessage, isInstruction, isTurn, messagesOf } from "./posted-ui-messages.js";
+import { withReplyId } from "./reply-identity.js";
 /** @import { ChatResponseOptions } from "../../ai-sdk.js" */
 /** @import { Thread } from "../types.js" */
 
@@ -32,57 +23,11 @@ import { replyIdOf, withReplyId } from "./reply-identity.js";
  */
 
 /**
- * Converts a posted body into a request for chat-request-to-run.js. Only the last message is sent. Without `fromTable`
- * and `fromPage`, the earlier ones are used only to fill an empty thread.
- * @param {import("../types.js").Nodes} nodes
- * @param {any} posted
- * @param {ChatResponseOptions} options
- * @returns {import("./chat-request-to-run.js").ChatRequest}
- */
-export function requestOf(nodes, posted, options) {
-  const { trusted, fromTable, fromPage, body, onBusy } = options;
-  const post = readPost(posted, options);
-  const { earlier, last, later } = post;
-  return {
-    chatId: posted.id,
-    messages: [last],
-    // `shown` is the list that the frontend displays, which is usually `earlier`. With `fromTable`, `earlier` has the
-    // table's rows instead. The app can then pass the frontend's list in the body's field "posted" (`posted.posted`).
-    shown: [posted.posted ?? earlier].flat().filter(isMessage),
-    // `endIn` finds the logged message after which the new one follows.
-    endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
-    // `oldChat` returns the messages that an empty thread imports. With `fromTable`, `edit` imports them instead.
-    oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast(post, trusted)],
-    // `edit` returns the conversation that the thread shall have: the logged messages, with the rows that they lack.
-    // `rewrite` is the current branch as a `BranchRewrite`, which can turn a changed conversation into a new branch.
-    async edit(logged, thread, rewrite) {
-      checkAgainstLog(post, logged, thread, trusted);
-      if (!fromTable) return logged;
-
-      // An edited user message replaces the logged messages from its position on. `kept` are those that stay.
-      const isReply = last.role === "assistant";
-      const kept = isReply ? logged : keptBefore(logged, last, later);
-      if (!mayImportRows(post)) return kept;
-      // `missing` has the rows that the thread lacks, by their ids.
-      const missing = await missingRows(nodes, thread, rewrite, kept, isReply ? [...earlier, last] : earlier);
-      // Before a user message, any missing row causes an import. Before a reply, rows are imported only if the log
-      // lacks that reply: an import can begin a new branch, but an approval must stay on the branch of its interrupt.
-      const needsImport = isReply ? missing.has(last.id) : missing.size > 0;
-      if (!needsImport) return kept;
-      if (isReply) missing.delete(last.id);
-      checked([...missing.values()]);
-      const mayBranch = !usesQueue(thread, onBusy);
-      return withRows(rewrite, { kept, rows: earlier, missing, last: checkedLast(post, trusted), body, mayBranch });
-    },
-  };
-}
-
-/**
  * @param {any} posted
  * @param {ChatResponseOptions} options
  * @returns {Post}
  */
-function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
+export function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
   if (fromPage && (fromTable || posted?.message)) {
     throw new TypeError(
       `runlog: fromPage needs the frontend's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
@@ -102,11 +47,11 @@ function readPost(posted, { answerId, trusted, fromTable, fromPage }) {
 /**
  * Throws if the last message reuses an id, or if it has a decision that the sender may not make.
  * @param {Post} post
- * @param {any[]} logged
+ * @param {any[]} logged the UI messages that are built from the log
  * @param {Thread} thread
  * @param {boolean | undefined} trusted
  */
-function checkAgainstLog({ all, last }, logged, thread, trusted) {
+export function checkAgainstLog({ all, last }, logged, thread, trusted) {
   if ([...logged, ...all].some((message) => message?.id === last.id && message.role !== last.role))
     throw new Refusal(400, "A message with another role has this id.");
   if (trusted) return;
@@ -123,7 +68,7 @@ function checkAgainstLog({ all, last }, logged, thread, trusted) {
  * @param {Post} post
  * @param {boolean | undefined} trusted
  */
-function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
+export function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
   if (trusted || last.role === "user") return last;
   // The first copy of the reply is the one from the app's table. If the only copy came in the field `message`, the
   // table lacks the reply, and its whole content would be the frontend's.
@@ -131,41 +76,6 @@ function checkedLast({ all, earlier, last, hasSeparateLast }, trusted) {
   const isOnlyFromFrontend = hasSeparateLast && earlier.length === all.length - 1;
   if (!isMessage(stored) || isOnlyFromFrontend) throw new Refusal(400, "The earlier messages lack this reply.");
   return withDecisions(stored, last);
-}
-
-/**
- * Reports whether missing rows may be copied into the thread. It is false if there are no earlier rows. It is also
- * false if an old tab continues a reply after which the table has later turns. In that case no run starts either.
- * @param {Post} post
- */
-function mayImportRows({ earlier, last, later }) {
-  if (earlier.length === 0) return false;
-  const isOutdatedReply = last.role === "assistant" && later.some(isTurn);
-  return !isOutdatedReply;
-}
-
-/**
- * Reports whether user messages wait in the queue, or the new one will. A new branch would lack the replies to them.
- * So rows are then added only at the end, and a later turn copies the others.
- * @param {Thread} thread
- * @param {ChatResponseOptions["onBusy"]} onBusy
- */
-const usesQueue = (thread, onBusy) => thread.queued?.length || (onBusy === "enqueue" && thread.activeRun);
-
-/**
- * Returns the index after the last message that a frontend shows, or nothing if the log lacks it. That message can be
- * an empty reply that has failed or was stopped, and is not in the log. It is then found through its user message, from
- * which `replyIdOf` gets the id of the reply.
- * @param {any[]} logged
- * @param {any[]} shown
- */
-function endInLog(logged, shown) {
-  if (shown.length === 0) return 0;
-  const id = shown.at(-1)?.id;
-  const at = logged.findLastIndex(
-    (message) => message.id === id || (message.role === "user" && replyIdOf(message) === id),
-  );
-  return at < 0 ? undefined : at + 1;
 }
 
 /**

@@ -12,7 +12,7 @@ import { createFilter } from "./hidden-parts.js";
 import { unlessDown } from "./outage-timeout.js";
 import { Refusal } from "./posted-ui-messages.js";
 import { replyFor } from "./reply-lookup.js";
-import { requestOf } from "./route-body-validation.js";
+import { requestOf } from "./route-body-to-request.js";
 /** @import { Client } from "../types.js" */
 
 const headers = {

@@ -7,20 +7,19 @@
 // when one of them changes, and what a load has read before that is out of date.
 import { wasDeleted } from "../cluster/deleted-thread-check.js";
 import { fallback, hasCode } from "../errors.js";
-import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { readThread } from "../cluster/thread-and-branch-reads.js";
-import { follow } from "../cluster/tail.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
 import { eventAt } from "./chat-runs.js";
-import { updateWithoutRequest, updateAroundRequest, concatUnique } from "./chat-updates.js";
+import { updateWithoutRequest, updateAroundRequest } from "./chat-updates.js";
 import { ChatView } from "./chat-view.js";
 import { LoadedHistory } from "./history-pagination.js";
+import { followChanges } from "./thread-change-listener.js";
 import { toUIMessages } from "./to-ui-messages.js";
+import { concatUnique } from "./watched-message-list.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /** Keeps a chat equal to its thread, until `stop` is called. */
 export class ThreadWatcher {
-  #nodes;
   #conversation;
   #stop = new AbortController();
   #readOptions = { signal: this.#stop.signal, patienceMs: Infinity };
@@ -37,7 +36,7 @@ export class ThreadWatcher {
    */
   #outageVersion;
   /** A hidden tab does not learn of changes of the queue, so it refreshes when it becomes visible. */
-  #unlisten = onVisibilityChange(() => isHidden() || this.refresh());
+  #stopVisibilityListener = onVisibilityChange(() => isHidden() || this.refresh());
 
   /**
    * @param {Client} log
@@ -48,7 +47,6 @@ export class ThreadWatcher {
   constructor(log, conversation, chat, options) {
     const { onError = console.error, turns, waitMs } = options;
     this.waitMs = waitMs;
-    this.#nodes = log._nodes;
     this.#conversation = conversation;
     this.onError = (/** @type {unknown} */ error) => {
       if (!this.#stop.signal.aborted) onError(error);
@@ -56,9 +54,11 @@ export class ThreadWatcher {
     this.view = new ChatView(log, conversation, chat, options, this.onError, this.#readOptions);
     if (conversation.loaded.turns !== turns) conversation.loaded = new LoadedHistory(log._nodes, turns);
     conversation.watchers.add(this);
-    const first = this.#load(true);
-    this.#loading = first.catch(() => {});
-    first.then((cursor) => this.#follow(cursor)).catch(this.onError);
+    const firstLoad = this.#load(true);
+    this.#loading = firstLoad.catch(() => {});
+    firstLoad
+      .then((cursor) => followChanges(conversation, cursor, this.#readOptions, () => this.refresh()))
+      .catch(this.onError);
     // `unlessDown` rejects if runlog is down for longer than `waitMs` during the first load.
     conversation.unlessDown(() => this.#loading).catch((error) => this.#showOutage(error));
   }
@@ -78,7 +78,7 @@ export class ThreadWatcher {
 
   stop() {
     this.#conversation.watchers.delete(this);
-    this.#unlisten();
+    this.#stopVisibilityListener();
     this.#stop.abort();
   }
 
@@ -101,7 +101,7 @@ export class ThreadWatcher {
     const init = { signal: this.#stop.signal };
     const loading = this.#loading.then(async () => {
       if (!conversation.loaded.hasOlder) return;
-      const thread = await readThread(this.#nodes, conversation.threadId, init);
+      const thread = await readThread(conversation.nodes, conversation.threadId, init);
       const older = await conversation.loaded.extend(thread, init).catch(fallback(undefined, "bad_request"));
       if (!older) {
         // An edit or retention has removed the turn at the cursor.
@@ -118,64 +118,39 @@ export class ThreadWatcher {
   }
 
   /**
-   * Follows the thread's events, and refreshes whenever a run is queued, starts or ends.
-   * @param {string} after the cursor to begin at
-   */
-  async #follow(after) {
-    const { query } = conversationCacheOf(this.#nodes); // leaves out attachments: only event types matter here
-    for (;;) {
-      try {
-        for await (const { event } of follow(this.#nodes, this.#conversation.threadId, {
-          after,
-          signal: this.#stop.signal,
-          query,
-        })) {
-          if (changesRunsOrQueue(event)) void this.refresh();
-        }
-        return;
-      } catch (error) {
-        if (!hasCode(error, "offset_out_of_range", "thread_purged")) throw error;
-        // A restore or retention has removed the position of the cursor.
-        after = (await readThread(this.#nodes, this.#conversation.threadId, this.#readOptions)).cursor;
-        await this.refresh();
-      }
-    }
-  }
-
-  /**
    * Shows the thread, and returns the cursor of the events after that.
-   * @param {boolean} isFirst
+   * @param {boolean} isFirstLoad
    */
-  #load(isFirst) {
+  #load(isFirstLoad) {
     // A deletion or a purge can come between the read of the thread and that of its run.
-    return this.#tryLoad(isFirst).catch((error) =>
-      hasCode(error, "run_deleted") ? this.#tryLoad(isFirst) : Promise.reject(error),
+    return this.#tryLoad(isFirstLoad).catch((error) =>
+      hasCode(error, "run_deleted") ? this.#tryLoad(isFirstLoad) : Promise.reject(error),
     );
   }
 
   /**
    * Reads the thread, and updates the chat.
-   * @param {boolean} isFirst
+   * @param {boolean} isFirstLoad
    */
-  async #tryLoad(isFirst) {
+  async #tryLoad(isFirstLoad) {
     const conversation = this.#conversation;
-    for (; ; isFirst = false) {
+    for (; ; isFirstLoad = false) {
       // If a request changes during the reads, they are out of date, and the loop reads again.
       const { version } = conversation;
       // If the user has pressed stop, wait until that run has ended.
       await conversation.stopped;
-      const thread = await readThread(this.#nodes, conversation.threadId, this.#readOptions);
+      const thread = await readThread(conversation.nodes, conversation.threadId, this.#readOptions);
       const [run] = thread.runs;
       // A reply that was finished before the watch began is shown as history. Mark it, so that it is not streamed.
-      if (isFirst && run?.ended) this.view.streamed.add(run.runId);
-      if (isFirst && !run) this.view.isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
+      if (isFirstLoad && run?.ended) this.view.streamed.add(run.runId);
+      if (isFirstLoad && !run) this.view.isDeleted = await wasDeleted(conversation.nodes, thread, this.#stop.signal);
 
       const [request] = conversation.requests; // only the oldest one can be streaming
       const update = await (request
         ? updateAroundRequest(this.view, request, thread)
         : updateWithoutRequest(this.view, thread));
       // After a reload, the chat also gets the error of a failed last run.
-      const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
+      const failure = isFirstLoad && !request ? await this.#failureOf(run) : undefined;
 
       if (this.#stop.signal.aborted) return thread.cursor;
       if (conversation.version !== version) continue;
@@ -195,14 +170,10 @@ export class ThreadWatcher {
    */
   async #failureOf(run) {
     if (run?.status !== "failed" && run?.status !== "lost") return undefined;
-    const last = await eventAt(this.#nodes, run.runId, run.tail - 1, this.#readOptions);
+    const last = await eventAt(this.#conversation.nodes, run.runId, run.tail - 1, this.#readOptions);
     return last?.type === "RUN_ERROR" ? new Error(last.message) : undefined;
   }
 }
-
-/** @param {any} event */
-const changesRunsOrQueue = (event) =>
-  event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued");
 
 /**
  * Converts older turns, which the chat shows before its other messages. `toUIMessages` leaves tool calls open in the

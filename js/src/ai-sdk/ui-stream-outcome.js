@@ -1,7 +1,7 @@
 // The UI message stream of the Vercel AI SDK reports its outcome in several chunks: approval requests, metadata and the
 // finish reason. An AG-UI run has all that in its last event. This file collects those chunks, and builds that event.
 import { usageByModel } from "../records/terminal-event.js";
-import { metadataOf } from "./ui-parts-to-ag-ui.js";
+import { metadataOf } from "./event-metadata.js";
 
 export class StreamOutcome {
   /**

@@ -4,8 +4,9 @@
 // ui-stream-outcome.js builds the last event of the run.
 import { resultEvent } from "../events.js";
 import { iterate } from "../event-sources/source-iteration.js";
+import { metadataOf } from "./event-metadata.js";
 import { outputMetadata } from "./tool-result-metadata.js";
-import { metadataOf, PartTranslator } from "./ui-parts-to-ag-ui.js";
+import { PartTranslator } from "./ui-parts-to-ag-ui.js";
 import { StreamOutcome } from "./ui-stream-outcome.js";
 
 /**
@@ -51,21 +52,21 @@ class Translation {
     switch (chunk.type) {
       case "text-start":
       case "reasoning-start":
-        return yield* parts.startText(chunk);
+        return yield* parts.texts.start(chunk);
       case "text-delta":
       case "reasoning-delta":
-        return yield* parts.addText(chunk);
+        return yield* parts.texts.addDelta(chunk);
       case "text-end":
       case "reasoning-end":
-        return yield* parts.endText(chunk);
+        return yield* parts.texts.end(chunk);
       case "tool-input-start":
-        return yield* parts.startCall(chunk);
+        return yield* parts.calls.start(chunk);
       case "tool-input-delta":
-        return yield* parts.addInput(chunk);
+        return yield* parts.calls.addInput(chunk);
       case "tool-input-available":
-        return yield* parts.endCall(chunk);
+        return yield* parts.calls.end(chunk);
       case "tool-input-error":
-        yield* parts.endCall(chunk);
+        yield* parts.calls.end(chunk);
         return yield* this.#result({ toolCallId: chunk.toolCallId }, chunk.errorText, { failed: true });
       case "tool-output-available":
         if (!chunk.preliminary) yield* this.#result(chunk, chunk.output, outputMetadata(chunk.output));
@@ -81,7 +82,7 @@ class Translation {
       case "start-step":
         return parts.startStep();
       case "finish-step":
-        return yield* parts.finishStep();
+        return yield* parts.calls.finishStep();
       case "reset-step":
         return yield* parts.resetStep();
       case "start":
@@ -108,7 +109,7 @@ class Translation {
    */
   *end(steps) {
     yield* this.#parts.endAll();
-    yield this.#outcome.terminalEvent(steps, (toolCallId) => this.#parts.isWithdrawn(toolCallId));
+    yield this.#outcome.terminalEvent(steps, (toolCallId) => this.#parts.calls.isWithdrawn(toolCallId));
   }
 
   /**
@@ -118,7 +119,7 @@ class Translation {
    * @param {Record<string, unknown>} [resultMetadata] such as `{ failed: true }`
    */
   *#result({ toolCallId, providerMetadata }, output, resultMetadata) {
-    if (!this.#parts.recordResult(toolCallId)) return; // the SDK may report an error twice
+    if (!this.#parts.calls.recordResult(toolCallId)) return; // the SDK may report an error twice
     const { metadata: _, ...event } = resultEvent(toolCallId, output);
     yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, resultMetadata) };
   }

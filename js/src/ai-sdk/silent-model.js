@@ -1,0 +1,14 @@
+/**
+ * Returns a stub model with an empty reply. With it, the SDK makes a result without a request to the provider.
+ * @param {any} model
+ */
+export function silentModel({ specificationVersion, provider, modelId }) {
+  const stream = new ReadableStream({
+    start(out) {
+      out.enqueue({ type: "finish", finishReason: { unified: "stop" }, usage: { inputTokens: {}, outputTokens: {} } });
+      out.close();
+    },
+  });
+  const supportedUrls = { "*/*": [/^/] }; // so the SDK downloads no file
+  return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
+}
