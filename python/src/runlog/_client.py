@@ -1,6 +1,7 @@
 """`Client`, the entry point of the package.
 
-It checks the arguments of each call, and leaves the work to other modules.
+It checks the arguments of each call, and leaves the work to other modules. A *level* is the version of the features
+that all nodes of a cluster have, so a newer call first requires its level.
 """
 
 import asyncio
@@ -168,7 +169,7 @@ class Client:
         parsed_access = read_access(access)
         nodes = _as_tuple(urls) if urls else parsed_access.servers
         headers = checked_headers(headers, parsed_access.headers())
-        # A session has the connections and the leases of one process. Use `_session`, which differs after a fork.
+        # A session has the connections and the leases of one process. After a fork, `_session` gives another one.
         self._first_session = Session(Settings(nodes, parsed_access, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
@@ -639,8 +640,9 @@ class Client:
     def follow(self, thread_id: str, *, after: str = "c0.0") -> AsyncIterator[tuple[str, dict[str, Any]]]:
         """Yields cursor and event of a thread, one run after the other, for ever.
 
-        `thread` returns a cursor for `after`. The default begins with the oldest event that is kept. When the queue of
-        the thread changes, this yields the CUSTOM event `runlog.queued` with the unchanged cursor.
+        `thread` returns a cursor for `after`. The default is the cursor of the thread's start, so it begins with the
+        oldest event that is kept. When the queue of the thread changes, this yields the CUSTOM event `runlog.queued`
+        with the unchanged cursor.
         """
         return self._events(follow_thread(self._nodes, self._tenant.in_cluster(thread_id), after))
 
@@ -669,12 +671,15 @@ class Client:
         body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
         session = self._session
         async with session.append_locks.locked(run_id):
-            # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
-            numbers: AppendNumbers = {
-                "producerId": session.producer if producer is None else producer,
-                "producerEpoch": next(session.producer_epochs) if producer is None else epoch or 0,
-                "producerSeq": seq or 0,
-            }
+            numbers: AppendNumbers
+            if producer is None:  # each call begins a producer epoch, so that a failed call leaves no gap
+                numbers = {
+                    "producerId": session.producer,
+                    "producerEpoch": next(session.producer_epochs),
+                    "producerSeq": 0,
+                }
+            else:
+                numbers = {"producerId": producer, "producerEpoch": epoch or 0, "producerSeq": seq or 0}
             if epoch is not None:
                 numbers["runEpoch"] = epoch
             return cast(dict[str, Any], await session.appends.send(run_id, numbers, body))
@@ -935,12 +940,15 @@ class Client:
     async def _new_run_id(self, thread_id: str | None, key: str | None) -> str | None:
         """Returns an id for a new run of a tenant, or None if the cluster should choose it.
 
-        The run id of a tenant needs its prefix. A cluster with access control takes that from the run's thread, and a
-        ticket for a thread may not even name a run id. So the client chooses the id only if there is no thread, or if
-        the cluster has no access control (`is_open`). The same `key` gives the same id.
+        The id needs the tenant's prefix. The same `key` gives the same id.
         """
-        if not self._tenant.prefix or (thread_id is not None and not await self._session.run_creator.is_open()):
+        if not self._tenant.prefix:
             return None
+        if thread_id is not None:
+            # With access control, the cluster takes the prefix from the thread, and a ticket may not even name an id.
+            has_access_control = not await self._session.run_creator.is_open()
+            if has_access_control:
+                return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 
     async def _list(self, name: str, filter: Filter, query: Query) -> AsyncIterator[Any]:
@@ -975,15 +983,13 @@ class Client:
         if name is not None:
             selection["agent"] = name
         selection["maxTakeovers"] = int(min(self._max_takeovers, MAX_TAKEOVERS))
-        # The claims below request the summarized conversation, so the agent can trust the one that a claim brings.
-        fn = summarizing(fn, summarize, trusts_claims=True)
+        fn = summarizing(fn, summarize, claims_ask_for_summary=True)
 
         def serve(session: Session) -> Awaitable[int]:
             leases = session.leases
             claim_fields = leases.lease_fields() | selection | {"takeoverMs": milliseconds(leases.takeover)}
             above_chars = summarize.above_chars if summarize else None
-            # `works_on` says whether this process still has a run. It is that of the client's session, which includes
-            # the sessions of all invocations of a handler.
+            # Each call of a `handler` has its own `session`. Only `self._session` knows all runs of this process.
             claims = Claims(session.nodes, session.levels, claim_fields, self._session.works_on, above_chars)
             host = dataclasses.replace(self._host(publishes_result, session), summarizes=summarize is not None)
             execute = functools.partial(self._execute, host, fn, on_end)

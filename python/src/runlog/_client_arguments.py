@@ -16,7 +16,8 @@ from ._cluster._api_paths import milliseconds
 from ._durations import seconds_of, timeout_ms
 from ._option_names import check_names
 from ._run import Agent, with_typed_input
-from ._typed import AnyAgent, TypedAgent, input_fields, name_of_agent
+from ._typed import AnyAgent, TypedAgent, name_of_agent
+from ._unset_input_fields import input_fields
 
 
 def check_lease_options(lease: float, takeover: float, max_takeovers: int) -> None:

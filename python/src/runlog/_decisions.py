@@ -12,7 +12,8 @@ from typing import Any
 
 from ._api_types import JsonObject
 from ._approval_payload import has_approved_value
-from ._cluster._history import read_branch, read_interrupted_call, read_thread_interrupts
+from ._cluster._history import read_branch, read_interrupted_call
+from ._cluster._thread_runs import read_thread_interrupts
 from ._errors import RunlogError
 from ._events import object_in
 from ._steps._execution import Execution

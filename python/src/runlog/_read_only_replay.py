@@ -1,5 +1,8 @@
 """Replays one open run with new code, for `Client.check`, and reports where the code no longer fits its records.
 
+For example, the run has recorded the steps `plan` and `pay`. If the new code calls both, it fits. If it calls `plan`
+and then `charge`, it has diverged at `pay`.
+
 The agent runs in an ordinary `Hosting`, as it would on the run's next host. But that host has no lease, its appends are
 dropped, and no new step begins. The replay is stopped when the agent has reached the end of the records.
 """
@@ -22,10 +25,8 @@ from ._records._same_name_warning import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 
-# `_check.py` limits how many replays run at once: each holds a "slot". This file polls whether a replay is complete,
-# with pauses that double. When the pause exceeds this many seconds, the replay frees its slot and continues without it.
-# Such a slow replay probably waits for a step that the agent never calls, and these waits should overlap.
-_SLOT_TIME = 0.1
+# A replay is slow when the pause between two polls for its end has grown beyond so many seconds.
+_SLOW_PAUSE = 0.1
 _AGENT_TIMEOUT = 30.0  # for code outside steps before the end of the records
 _GRAPH = "%graph#1"  # the name of the first step record of a LangGraph graph
 
@@ -58,16 +59,11 @@ class ReadOnlyReplay(AppendBatcher):
         self._held_run = HeldRun(cast(LeasedRun, run | as_next_host), leases.lease, time.monotonic(), claimed=False)
         self._held_run.is_read_only = True
         self._agent = agent
-        self._is_held = (run.get("lease") or {}).get("state") == "held"  # whether a real host has the run now
+        self._has_real_host = (run.get("lease") or {}).get("state") == "held"
         self._execution: Execution | None = None
         """None until the host has read the run's records and has reached `_call`."""
         self.slot_freed: asyncio.Future[None] = self._held_run.loop.create_future()
-        """Is done when the replay no longer counts for the limit of parallel replays."""
-
-    async def send(self, run_id: str, numbers: AppendNumbers, events: bytes, **options: object) -> AppendResult:
-        if self._is_complete():  # the agent must not continue as if an append beyond the records were stored
-            raise _check_over_error()
-        return {}
+        """Only a few replays run at once. This is done when the next may begin: this one has ended, or is slow."""
 
     async def run(self) -> Finding | None:
         """Replays the run up to the end of its records. Returns None if the run is skipped."""
@@ -98,7 +94,7 @@ class ReadOnlyReplay(AppendBatcher):
         """Polls until the agent has repeated all records, has ended, or has used up `_AGENT_TIMEOUT`."""
         deadline = time.monotonic() + _AGENT_TIMEOUT
         pause = 0.005
-        while not hosting.done() and not self._is_complete():
+        while not hosting.done() and not self._is_at_end_of_records():
             if not self._execution:  # the host still reads the records, which does not count as the agent's time
                 deadline = time.monotonic() + _AGENT_TIMEOUT
             elif time.monotonic() > deadline:
@@ -106,7 +102,8 @@ class ReadOnlyReplay(AppendBatcher):
             await asyncio.wait([hosting], timeout=pause)
             if self._execution:
                 pause = min(2 * pause, 0.5)
-            if pause > _SLOT_TIME:
+            # A slow replay probably waits for a step that the agent never calls. Such waits should overlap.
+            if pause > _SLOW_PAUSE:
                 self.slot_freed.cancel()  # a cancelled future is done, too
 
     async def _call(self, run: Run) -> object:
@@ -118,8 +115,13 @@ class ReadOnlyReplay(AppendBatcher):
             return None
         return await self._agent(run)
 
-    def _is_complete(self) -> bool:
-        """Returns whether the agent has reached the end of the records."""
+    async def send(self, run_id: str, numbers: AppendNumbers, events: bytes, **options: object) -> AppendResult:
+        """Drops an append. The agent must not continue as if one beyond the records were stored."""
+        if self._is_at_end_of_records():
+            raise _check_over_error()
+        return {}
+
+    def _is_at_end_of_records(self) -> bool:
         execution = self._execution
         if not execution or execution.scopes.agent.has_unreplayed_steps:
             return False
@@ -134,7 +136,7 @@ class ReadOnlyReplay(AppendBatcher):
         failure = fatal_error or error
         # Parallel tools can change one context object. If one of them has no result, the replay takes it as cut off,
         # and cannot restore the changes (`context_lost`). But if a host holds the run, that tool is still running.
-        if fatal_error and fatal_error.code == "context_lost" and self._is_held:
+        if fatal_error and fatal_error.code == "context_lost" and self._has_real_host:
             return None
         if not missing:
             has_failed_in_graph = execution.has_unreplayed_graph and failure

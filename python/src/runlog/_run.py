@@ -34,10 +34,9 @@ from ._typed import (
     Input,
     Result,
     TypedAgent,
-    input_fields,
     read_typed_result,
-    without_unset,
 )
+from ._unset_input_fields import input_fields, without_unset
 from ._values._unset_fields import restore_unset
 
 T = TypeVar("T")
@@ -64,11 +63,10 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
 else:
     RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
-# When no step may begin any more, a call from another thread raises only after this many seconds. Otherwise a thread
-# that catches all exceptions in a loop would spin.
-_REJECTION_PAUSE = 0.02
-# The options of a step that has only defaults, built once. `_options` explains `is_exact`.
-_USUAL_OPTIONS = {is_exact: StepOptions(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
+_REJECTION_PAUSE = 0.02  # seconds
+# Most steps have only defaults, so their options are built once.
+_DEFAULT_OPTIONS = StepOptions(keeps_types=True, is_exact=False)
+_DEFAULT_EXACT_OPTIONS = StepOptions(keeps_types=True, is_exact=True)
 
 
 class _Attempts(TypedDict, total=False):
@@ -123,8 +121,8 @@ class Run(Generic[RunInput]):
         self.epoch = held_run.epoch
         self.agent = held_run.run.get("agent") or None
         self.metadata = without_unset(held_run.metadata or {})
-        # Each release for a wait has cost one more lease. Any further lease after the first is a takeover.
-        self.taken_over = held_run.lease_number > 1 + execution.journal.releases_to_wait
+        leases_without_takeover = 1 + execution.journal.releases_to_wait  # the first, and one after each wait
+        self.taken_over = held_run.lease_number > leases_without_takeover
         self._input: JsonObject = (execution.journal.started or {}).get("input") or {}
         self.messages = [*execution.branch["messages"]]  # the agent can trim its list
         self.created_by = held_run.created_by
@@ -189,11 +187,11 @@ class Run(Generic[RunInput]):
 
         Plain JSON comes first, unless the agent is a TypedAgent. A result that `json.dumps` accepts is stored as plain
         JSON, so tuples come back as lists, and keys as strings. An enum in it stays an enum only if the return
-        annotation of `fn` names its class. So does a named tuple, provided that JSON changes nothing outside it.
+        annotation of `fn` names its class. A named tuple needs that, too, and JSON must change nothing outside it.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
-        order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not
-        run again, and this raises StepInterrupted. With `retry`, only the exception of the last attempt counts.
+        order of the log. If `fn` raises, this raises StepFailed. With `retry`, that happens only after the last
+        attempt. With `repeat=False`, a step that was cut off does not run again, and this raises StepInterrupted.
 
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
@@ -338,9 +336,7 @@ class Run(Generic[RunInput]):
         `on` has the statuses after which the child runs, by default all. The child finds the status in `caller_status`.
         Call this before the step that creates what the child removes.
         """
-        if on is not None and (
-            isinstance(on, str) or not on or any(status not in get_args(EndStatus) for status in on)
-        ):
+        if on is not None and not _are_end_statuses(on):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
         ends = {} if on is None else {"on": sorted({*on})}
         fields = _child_fields(input, agent, None, limit=checked_limit(limit), defer=ends)
@@ -410,27 +406,28 @@ class Run(Generic[RunInput]):
         # An exact result keeps its tuples and its non-string keys, although JSON could convert them.
         is_exact = self._execution.typed_agent is not None
         if repeat is True and call_id is None and retry is None and timeout is None:
-            return _USUAL_OPTIONS[is_exact]
+            return _DEFAULT_EXACT_OPTIONS if is_exact else _DEFAULT_OPTIONS
         backoff = Backoff.of(retry)
         return StepOptions(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
         """Awaits work in the host's event loop, unless the caller may not use the run."""
-        loop = self._execution.held_run.loop
-        if self._execution.held_run.pid != os.getpid():
+        held_run = self._execution.held_run
+        if held_run.pid != os.getpid():
             work.close()
             raise RuntimeError("a run cannot be used after a fork. Call its steps in the process that has the run")
-        # This caller lacks the agent's context, so a replay would give its step another name.
-        if not self._execution.held_run.has_global_hooks and current_run() is None:
+        lacks_agent_context = not held_run.has_global_hooks and current_run() is None
+        if lacks_agent_context:  # a replay would give the step another name
             work.close()
             advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"
             raise RuntimeError(f"with global_hooks=False, the caller of a step needs the agent's context. {advice}")
-        # `rejection` returns an error if no step may begin any more. A caller in another event loop gets it here.
-        if asyncio.get_running_loop() is not loop and (rejection := self._execution.open_steps.rejection(None)):
-            work.close()  # the host's event loop can end at any moment
-            await asyncio.sleep(_REJECTION_PAUSE)
-            raise rejection
-        return await in_loop(loop, work)
+        # Once the run is over, the host's event loop can end at any moment. So another thread gets its error here.
+        is_in_other_loop = asyncio.get_running_loop() is not held_run.loop
+        if is_in_other_loop and (run_over_error := self._execution.open_steps.rejection(outer=None)):
+            work.close()
+            await asyncio.sleep(_REJECTION_PAUSE)  # otherwise a loop that catches all exceptions would spin
+            raise run_over_error
+        return await in_loop(held_run.loop, work)
 
 
 def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
@@ -447,6 +444,12 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
         return await fn(run)
 
     return with_input
+
+
+def _are_end_statuses(values: Collection[str]) -> bool:
+    if isinstance(values, str) or not values:
+        return False
+    return all(value in get_args(EndStatus) for value in values)
 
 
 def _child_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None, **more: object) -> JsonObject:

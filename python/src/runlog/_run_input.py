@@ -16,7 +16,8 @@ from ._cluster._nodes import logger
 from ._errors import RunlogError
 from ._events import UNSET
 from ._steps._execution import Execution
-from ._typed import read_input, restore_input
+from ._typed import read_input
+from ._unset_input_fields import restore_input
 
 _WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
 

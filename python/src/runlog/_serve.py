@@ -41,28 +41,26 @@ class Serving:
         self._slots = ConcurrencySlots(concurrency)
         self._idle = idle
         self._tasks: dict[asyncio.Task[None], HeldRun] = {}  # one for each run in progress
-        self._last_end = time.monotonic()  # when the last run ended. The idle time counts from here
-        self._count = 0  # of all claimed runs
+        self._last_run_ended_at = time.monotonic()  # the idle time counts from here
+        self._claimed_count = 0
 
     async def run(self) -> int:
         """Serves until the client drains or has been idle, and returns the number of runs.
 
         If its task is cancelled, it releases the runs.
         """
-        has_claims = not self._leases.stopping.done()  # a client that has stopped already sends no claim
-        # `serving` makes a drain or a close of the client wait until this host has said that it leaves.
-        with self._leases.serving():
+        will_claim = not self._leases.stopping.done()
+        with self._leases.delay_shutdown():
             try:
-                # `claiming` tells `all_dropped` that more runs may come. `all_dropped` waits until none is left.
-                with self._leases.claiming():
+                with self._leases.expect_runs():
                     await self._claim_until_stop()
-                if self._leases.stopping.done():
+                if self._leases.stopping.done():  # the drain or the close ends the runs
                     await self._leases.all_dropped()
             finally:
-                await uninterrupted(self._leave(has_claims))
+                await uninterrupted(self._leave(may_have_claimed=will_claim))
         if self._leases.stopping.done() and self._leases.stopping.result() == "closed":
             raise RunlogError("closed", "the client was closed")
-        return self._count
+        return self._claimed_count
 
     async def _claim_until_stop(self) -> None:
         """Claims runs until the host is idle or the client stops. An idle host also ends if its last claim hangs."""
@@ -88,19 +86,16 @@ class Serving:
         while not self._leases.stopping.done():
             await self._wait_for_free_slot()
             began, was_idle = time.monotonic(), not self._tasks
-            # The long poll must not outlast the idle time.
-            wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
+            shortest_wait = 0.0 if was_idle else _SHORTEST_WAIT
+            wait = min(POLL_TIME, max(self._idle_time_left(), shortest_wait))
             runs = await self._claims.claim(self._slots, wait)
-            self._count += len(runs)
+            self._claimed_count += len(runs)
             for run in runs:
                 # The node has waited for work, so the lease began at least `waitedMs` after the request.
                 lease_began = began + run["waitedMs"] / 1000
                 self._start(self._leases.adopt(run, lease_began, claimed=True))
             if runs:
-                # Let the first lines of the agents run before the next claim. That takes two turns of the event loop,
-                # because the task of a run starts another task for its agent.
-                await asyncio.sleep(0)
-                await asyncio.sleep(0)
+                await _let_agents_begin()
             else:
                 if was_idle and self._idle_time_left() <= 0:
                     return
@@ -124,32 +119,20 @@ class Serving:
 
     def _idle_time_left(self) -> float:
         """Returns the seconds until the host may end as idle. That time does not pass while runs are in progress."""
-        return self._idle if self._tasks else self._last_end + self._idle - time.monotonic()
+        return self._idle if self._tasks else self._last_run_ended_at + self._idle - time.monotonic()
 
     def _start(self, held_run: HeldRun) -> None:
         held_run.slots = self._slots
-        # A lasting host keeps serving without work: it has no idle time, and is not one invocation of a `handler`.
-        held_run.has_lasting_host = self._idle == math.inf and not self._leases.is_invocation
-        # A run that only waits for its children may stay on its host for a while. A host with an idle time does not
-        # allow that, because such a run would keep it from ending.
-        if held_run.claim and self._idle == math.inf:
+        stays_without_work = self._idle == math.inf
+        is_serverless = self._leases.is_invocation
+        held_run.has_lasting_host = stays_without_work and not is_serverless
+        # A run that only waits for its children may stay on its host for a while. That would delay the host's idle end.
+        if held_run.claim and stays_without_work:
             held_run.stay_time = (held_run.claim.get("stayMs") or 0) / 1000
         self._slots.request(held_run)
         task = asyncio.create_task(self._execute(held_run))
         self._tasks[task] = held_run
-        task.add_done_callback(self._forget)
-
-    def _give_back(self, held_run: HeldRun) -> None:
-        """Releases a run whose agent has not begun. It must not wait until its lease expires."""
-        held_run.release("the host stops")
-        self._start(held_run)  # the run has stopped, so its task only tells the cluster
-
-    def _forget(self, task: asyncio.Task[None]) -> None:
-        held_run = self._tasks.pop(task)
-        self._slots.give_up(held_run)
-        if task.cancelled() and not held_run.dropped.is_set():  # asyncio.run has cancelled the task before it began
-            self._give_back(held_run)
-        self._last_end = time.monotonic()
+        task.add_done_callback(self._on_task_done)
 
     async def _execute(self, held_run: HeldRun) -> None:
         """Executes a run, and logs its outcome."""
@@ -169,6 +152,18 @@ class Serving:
         else:
             logger.info("run %s: %s", held_run.run_id, outcome.status)
 
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        held_run = self._tasks.pop(task)
+        self._slots.give_up(held_run)
+        if task.cancelled() and not held_run.dropped.is_set():  # asyncio.run has cancelled the task before it began
+            self._release_unstarted(held_run)
+        self._last_run_ended_at = time.monotonic()
+
+    def _release_unstarted(self, held_run: HeldRun) -> None:
+        """Releases a run whose agent has not begun. It must not wait until its lease expires."""
+        held_run.release("the host stops")
+        self._start(held_run)  # the run has stopped, so its task only tells the cluster
+
     async def _end_claim(self, claiming: asyncio.Task[None]) -> None:
         """Waits for the end of the cancelled claim, and releases the runs that it has got nevertheless."""
         while not claiming.done():
@@ -177,18 +172,24 @@ class Serving:
         with contextlib.suppress(asyncio.TimeoutError):
             requested_at = time.monotonic()
             for run in await self._leases.last_requests.send(self._claims.end_pending()):
-                self._give_back(self._leases.adopt(run, requested_at, claimed=True))
+                self._release_unstarted(self._leases.adopt(run, requested_at, claimed=True))
 
     def _release_runs(self) -> None:
         for held_run in self._tasks.values():
             held_run.release()
             held_run.functions.abandon()  # do not wait for the user's functions that are still running
 
-    async def _leave(self, has_claims: bool) -> None:
-        """Releases the remaining runs, and tells the cluster that this host is gone if it may have sent claims."""
+    async def _leave(self, *, may_have_claimed: bool) -> None:
+        """Releases the remaining runs, and tells the cluster that this host is gone."""
         while self._tasks:
             self._release_runs()
             await asyncio.wait([*self._tasks])
-        if has_claims:
+        if may_have_claimed:
             with contextlib.suppress(asyncio.TimeoutError):
                 await self._leases.last_requests.send(self._claims.leave(), _LEAVE_TIME)
+
+
+async def _let_agents_begin() -> None:
+    """Yields two turns of the event loop: one for the task of each new run, and one for the task of its agent."""
+    await asyncio.sleep(0)
+    await asyncio.sleep(0)

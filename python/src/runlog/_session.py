@@ -1,9 +1,11 @@
-"""The state of a client that belongs to one process: its connections, its names and its runs.
+"""What a `Client` owns in one process: its connections, the names by which the cluster knows it, and its leases.
 
-No other process may share them. So a client gets a new session after a fork or a pickle.
+Usually a client has one such session. It gets further ones in three cases:
 
-A serverless host has a *handler*, which the cluster calls with a webhook (a *wake*) when runs are ready. Each such call
-is an *invocation*. It can have its own event loop, so it gets its own session, too.
+- After a fork or a pickle, because two processes must not share connections or names (`in_this_process`).
+- When `async with` enters it again after a close (`reopened`).
+- For each *invocation* of a serverless host, which is one call of `Client.handler` by the cluster's webhook. Each can
+  have its own event loop (`invocation`).
 """
 
 import asyncio
@@ -28,6 +30,8 @@ from ._runtime._threads import in_loop
 from ._steps._test_clock import TestClockFollower
 from ._wakes import WakeVerifier
 
+_MAX_HOLDER_PREFIX = 240  # leaves room for the random ending in an id of 256 bytes
+
 
 @dataclass(frozen=True)
 class Settings:
@@ -41,9 +45,10 @@ class Settings:
     holder: str | None
 
     def for_copy(self) -> "Settings":
-        """Returns the settings for another process. A holder that the program has named gets a random ending."""
-        # A holder is the name of a host in its leases. It is cut, because an id has at most 256 bytes.
-        return replace(self, holder=self.holder and f"{self.holder[:240]}-{uuid.uuid4().hex[:12]}")
+        """Returns the settings for another process. `holder`, the host's name in its leases, gets a random ending."""
+        if not self.holder:
+            return replace(self)
+        return replace(self, holder=f"{self.holder[:_MAX_HOLDER_PREFIX]}-{uuid.uuid4().hex[:12]}")
 
 
 class Session:
@@ -57,16 +62,16 @@ class Session:
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.test_clock = TestClockFollower(self.nodes)
         self.wakes = WakeVerifier()
-        # `Client.append` sends one append at a time to each run. Nodes recognize a repeated append by its producer id,
-        # producer epoch and sequence number. By default, each append gets a new producer epoch.
+        # For `Client.append`, which numbers its appends, and sends one at a time to each run.
         self.producer_epochs = itertools.count(1)
         self.append_locks = KeyedLock()
+
         self._of_thread = threading.local()
         self._pid = os.getpid()
         self._in_forks: dict[int, Session] = {}  # by process id
         self._invocations: dict[Session, asyncio.AbstractEventLoop] = {}
-        # A drain or a close stops the session, which then begins no invocation. `reopened` replaces only a closed one.
-        self._is_stopped = self._is_closed = False
+        self._is_stopped = False  # by a drain or a close
+        self._is_closed = False
 
     def __reduce__(self) -> tuple[type["Session"], tuple[Settings]]:
         """Gives a pickled client, such as the argument of a multiprocessing worker, a new session."""
@@ -96,16 +101,13 @@ class Session:
         return self._in_forks.get(pid) or self._in_forks.setdefault(pid, Session(self.settings.for_copy()))
 
     def reopened(self) -> "Session":
-        """Returns the session that the client keeps when `async with` enters it, possibly after a close.
-
-        A closed session is replaced with a new one. After a fork, the client keeps the parent's session, and finds its
-        own with `in_this_process`. So there the new session goes into `_in_forks`, and the result is `self`.
-        """
+        """Returns the session that the client keeps from now on. It replaces a closed one."""
         current = self.in_this_process()
         if not current._is_closed:
             return self
         if current is self:
             return Session(self.settings)
+        # This is a fork. The client keeps its parent's session, through which `in_this_process` finds the new one.
         self._in_forks[os.getpid()] = Session(current.settings)
         return self
 
@@ -128,8 +130,7 @@ class Session:
     def works_on(self, run_id: str, epoch: int) -> bool:
         """Returns whether this session or one of its invocations still renews a lease, even an expired one.
 
-        When a lease expires, the cluster can wake this process again. The new invocation must then learn that an older
-        one still works on the run.
+        When a lease expires, the cluster can start a second invocation here. That must not take the run from the first.
         """
         return any(session.leases.works_on(run_id, epoch) for session in [self, *self._invocations])
 
@@ -143,7 +144,7 @@ class Session:
             await self.nodes.close()
 
     async def stop(self, stop_leases: Callable[[Leases], Coroutine[None, None, None]]) -> None:
-        """Drains or closes the leases of this session and of its invocations."""
+        """Calls `stop_leases`, a drain or a close, for this session and in the event loop of each invocation."""
         self._is_stopped = True
         tasks = [
             asyncio.create_task(in_loop(loop, stop_leases(session.leases)))

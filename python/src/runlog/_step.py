@@ -1,11 +1,12 @@
 """One attempt at a step, which is one call of its function.
 
-`Step` is the public argument of that function. It writes into an `Attempt`, which the rest of the package reads. Text
-and reasoning are streamed at once, and are withdrawn if the attempt fails. Tool calls and other events are buffered,
-and are stored together with the step's record.
+In `run.step("model", fn)`, `fn` gets a `Step`. That is the public side of an `Attempt`, which collects what `fn` does:
 
-An attempt is *cut off* if it ends while its function still runs, as after a timeout. An *integration* is this package's
-code for a framework or a model's API.
+- `step.text("Hi")` is streamed at once, and is withdrawn if `fn` fails.
+- `step.tool_call(…)` is buffered, and is stored together with the step's record when `fn` returns.
+
+An attempt is *cut off* if it ends while `fn` still runs, as after a timeout. An *integration* is this package's code
+for a framework or a model's API.
 """
 
 import hashlib
@@ -60,7 +61,8 @@ class Step:
         """
         if not isinstance(name, str):
             raise TypeError(f"the name of progress must be a str, not {type(name).__name__}")
-        if not (self._work.returned or self._work.is_cut_off):
+        is_over = self._work.returned or self._work.is_cut_off
+        if not is_over:
             self._work.writer.stream_or_drop({"type": "CUSTOM", "name": name, "value": value})
 
     def tool_call(self, id: str, name: str, arguments: dict[str, Any] | str) -> None:
@@ -85,7 +87,7 @@ class Step:
 
 
 class Attempt:
-    """What a step has produced so far. The integrations use more of it than `Step` offers."""
+    """What one call of a step's function has produced. The code that runs the step sets most of the attributes."""
 
     def __init__(self, writer: RunWriter, name: str, origin: StepOrigin, number: int, message_id: str) -> None:
         """`origin` is the run and the name with which the step first began."""
@@ -116,7 +118,7 @@ class Attempt:
         self.record_fields: JsonObject = {}
         """What an integration adds to the record with which the step ends."""
         self.run_usage: list[JsonObject] = []
-        """The tokens of the whole run."""
+        """The run's list of token counts, which all its attempts share."""
 
         # What kind of step it is.
         self.repeat = True
@@ -124,10 +126,7 @@ class Attempt:
         self.is_model_call = False
         """Whether the step stores and publishes a model's reply. Then its requests need no steps of their own."""
         self.prompt_mark: JsonObject = {}
-        """The fields with which a model call's record names the prompt's attachments, even if the call fails.
-
-        Later runs read them to find the attachments that the provider rejects.
-        """
+        """Fields for a model call's record that name the prompt's attachments, in case the provider rejects one."""
         self.result_metadata: JsonObject | None = None
         """The metadata of a tool's result."""
         self.withholds_result = False
@@ -139,12 +138,9 @@ class Attempt:
         self.has_output = False
         """Whether the user's code has returned to an integration. A later exception must not make it run again."""
         self.is_in_hook_exit = False
-        """Whether the function has returned, and only the rest of the hook `around` runs. Then no timeout applies.
-
-        That hook is a context manager of the program that encloses the function of each step.
-        """
+        """Whether only the exit of the user's context manager `Client(around=…)` is left. Then no timeout applies."""
         self.returned = False
-        """Whether the function has returned or raised. `cut_off` sets it, too, although the function still runs."""
+        """Whether the attempt is over: its function has returned or raised, or was cut off."""
         self.raised = False
         """Whether the function has raised."""
 
@@ -222,7 +218,9 @@ class Attempt:
 
     def success_events(self) -> list[JsonObject]:
         """Ends the step's messages. It returns the events that stand before the record of a success."""
-        ends = [end for message in self._messages() for end in message.end(self.end_metadata.get(message.id))]
+        ends: list[JsonObject] = []
+        for message in self._messages():
+            ends += message.end(self.end_metadata.get(message.id))
         return ends + self.events
 
     def failure_events(self) -> list[JsonObject]:

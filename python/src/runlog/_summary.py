@@ -1,8 +1,8 @@
 """Shortens a long conversation with summaries, before the agent starts.
 
-The host reads the conversation with the limits of `Summarize`. If it is too long, the node's response has the field
-`nextSummary` with the messages to summarize: a summary is "due". The host writes it in a step, and reads again, until
-none is due. The agent then gets the newest summary and the turns after it.
+For example, a conversation of 50 turns exceeds `above_chars`. The host reads it, and the node's response has the turns
+1 to 40 in `nextSummary`: a summary is *due*. The host writes it in the step `%summary#1`, and reads again. Now none is
+due, so the agent gets that summary and the turns 41 to 50. A later host replays the step, and gets the same messages.
 """
 
 import functools
@@ -43,11 +43,10 @@ class Summarize:
             raise TypeError(f"write must be a function that takes the messages and the step, not {self.write!r}")
 
 
-def summarizing(agent: Agent, options: Summarize | None, *, trusts_claims: bool = False) -> Agent:
+def summarizing(agent: Agent, options: Summarize | None, *, claims_ask_for_summary: bool = False) -> Agent:
     """Returns an agent that first writes the summaries that are due, and then gets the short conversation.
 
-    A claim is the request with which `serve` gets runs. `trusts_claims` says that it asks for the summarized
-    conversation, so that the `messages` in its response need no further summary.
+    `serve` gets runs with claims. If those ask for the summary, the `messages` that they bring are short already.
     """
     if options is None:
         return agent
@@ -57,8 +56,8 @@ def summarizing(agent: Agent, options: Summarize | None, *, trusts_claims: bool 
 
     async def after_summaries(run: Run[Any]) -> Any:
         execution = run._execution
-        is_summarized = trusts_claims and "messages" in (execution.held_run.claim or ())
-        await _Summaries(execution, options, conversations).shorten(is_summarized)
+        is_short_already = claims_ask_for_summary and "messages" in (execution.held_run.claim or ())
+        await _Summaries(execution, options, conversations).shorten(is_short_already)
         run.messages = [*execution.branch["messages"]]
         return await agent(run)
 
@@ -71,38 +70,38 @@ class _Summaries:
     def __init__(self, execution: Execution, options: Summarize, conversations: ConversationCache) -> None:
         self._execution, self._write, self._conversations = execution, options.write, conversations
         self._limits = {"aboveChars": options.above_chars, "keepChars": options.keep_chars}
-        self._newest: JsonObject | None = None  # the result of the newest summary's step
+        self._newest_summary: JsonObject | None = None  # its `runId` and `messageId`, once a step has returned them
 
-    async def shorten(self, is_summarized: bool) -> None:
-        """Replays the summary steps of earlier hosts, and writes the summaries that are due.
-
-        `is_summarized` says that the execution already has the short conversation, from its claim.
-        """
+    async def shorten(self, is_short_already: bool) -> None:
+        """Replays the summary steps of earlier hosts, and writes the summaries that are due."""
         execution, journal = self._execution, self._execution.journal
-        begun = {*journal.attempt_counts, *journal.finished}
-        # A new summary may begin only if both hold: the run resumes no interrupt, and the agent has begun no step.
-        may_begin = not journal.has_decisions and all(name.startswith(SUMMARY_STEP) for name in begun)
+        recorded_steps = {*journal.attempt_counts, *journal.finished}
+        has_agent_begun = any(not name.startswith(SUMMARY_STEP) for name in recorded_steps)
+        resumes_interrupt = journal.has_decisions
+        may_write = not has_agent_begun and not resumes_interrupt
         # Later reads of the prompt, as for a framework's history, must also get the short conversation.
         execution.branch_query["summarized"] = True
         for number in itertools.count(1):
-            # If an earlier host has begun the step with this number, call it in any case. Otherwise ask the node.
-            due = None
-            if f"{SUMMARY_STEP}#{number}" not in begun:
-                if is_summarized and not self._newest:
-                    return  # no summary is newer than the conversation from the claim
-                branch = await self._read(self._limits if may_begin else {})
-                if not (due := branch.get("nextSummary")):
-                    self._use_branch(branch)
-                    return
-            written = await perform(execution, SUMMARY_STEP, functools.partial(self._store, due))
-            self._newest = written or self._newest
+            if f"{SUMMARY_STEP}#{number}" in recorded_steps:
+                await self._perform_step(due=None)
+                continue
+            if is_short_already and not self._newest_summary:
+                return
+            branch = await self._read(self._limits if may_write else {})
+            due = branch.get("nextSummary")
+            if not due:
+                self._use_branch(branch)
+                return
+            await self._perform_step(due)
 
-    async def _store(self, due: JsonObject | None, step: Step) -> JsonObject | None:
-        """The function of a summary's step. It returns the ids of the new summary, or None if none is due.
+    async def _perform_step(self, due: JsonObject | None) -> None:
+        """`due` is the node's `nextSummary`, or None for a step that an earlier host has begun."""
+        written = await perform(self._execution, SUMMARY_STEP, functools.partial(self._write_summary, due))
+        self._newest_summary = written or self._newest_summary
 
-        `due` is the node's `nextSummary`. It is None if an earlier host has begun the step, and is then read here.
-        """
-        if not due:
+    async def _write_summary(self, due: JsonObject | None, step: Step) -> JsonObject | None:
+        """The function of the step. It returns the ids of the new summary, or None if none is due."""
+        if not due:  # an earlier host has died in this step
             due = (await self._read(self._limits)).get("nextSummary")
         if not due:
             return None  # the earlier host had a lower `above_chars`, so a summary was due only there
@@ -118,10 +117,10 @@ class _Summaries:
         nodes, held_run = self._execution.nodes, self._execution.held_run
         # `first_run_id` is this run. In a retry, it is the failed run whose work the retry continues.
         run_id, query = held_run.first_run_id, limits | {"summarized": True}
-        if self._newest:
+        if self._newest_summary:
             # End the conversation directly after the newest summary (`atSummary`), instead of at an offset (`at`).
-            run_id = self._newest["runId"]
-            query |= {"at": None, "atSummary": self._newest["messageId"]}
+            run_id = self._newest_summary["runId"]
+            query |= {"at": None, "atSummary": self._newest_summary["messageId"]}
         return await self._conversations.read_branch(
             nodes, held_run.thread_id, run_id, retry_timeout=held_run.retry_timeout, **query
         )

@@ -1,32 +1,21 @@
 """`TypedAgent`, and the conversion of its input and its result to JSON and back.
 
-The JSON of a pydantic model has all its fields, so it loses `model_fields_set`. A run therefore also stores which
-fields were not set, and the receiver restores that. For an input, this description is in the run's metadata, under the
-key UNSET.
-
-The file also has `RunId`, a run's id that remembers its TypedAgent, so that the result can be read with its type.
+With `find = TypedAgent("find", Query, Page)`, `ask(Query(…), agent=find)` sends JSON, and the host's agent gets a
+`Query` again. `ask` returns a `RunId`, which remembers `find`, so that `result(run_id)` returns a `Page`.
 """
 
-import hashlib
-import json
 import sys
-from collections.abc import Collection
 from typing import Any, Generic, TypeVar, overload
 
 from ._api_types import JsonObject
-from ._events import UNSET, to_bytes
 from ._values._annotations import Mismatch, from_json
 from ._values._error_paths import with_location
 from ._values._round_trip_check import check_arrival
 from ._values._typed_json_encoding import to_json
-from ._values._unset_fields import describe_unset, restore_unset
-from ._warnings import warn_once
+from ._values._unset_fields import describe_unset
 
 Input = TypeVar("Input")
 Result = TypeVar("Result")
-
-_MAX_METADATA_BYTES = 64 << 10
-ALL_SET_WARNING = "all fields of the input of %s arrive as set, because %s"
 
 
 class TypedAgent(Generic[Input, Result]):
@@ -62,18 +51,14 @@ class TypedAgent(Generic[Input, Result]):
 
 
 class RunId(str, Generic[Result]):
-    """The id of a run, as a `str` with further attributes. It has two uses.
-
-    For a run of a TypedAgent, `Client.result` finds the type of the result in `agent`. And `Client.retry` reports in
-    the other two attributes what the retry of a failed run has left out.
-    """
+    """The id of a run: a `str` whose attributes have what `Client.ask` or `Client.retry` knows about the run."""
 
     agent: TypedAgent[Any, Result]
-    """It is missing if `retry` was called with a plain string as the id."""
+    """Gives `Client.result` the type of the result. `retry` copies it from the id that it gets, if that has it."""
     passed_run_ids: tuple[str, ...] = ()
-    """The later runs of the thread that a retry with `force` has skipped. Send their messages again."""
+    """After `retry(force=True)`: the later runs of the thread that it has skipped. Send their messages again."""
     kept_failures: tuple[str, ...] = ()
-    """Up to 100 failed steps that the retry does not run again: it replays their errors.
+    """After `retry`: up to 100 failed steps that do not run again, and raise their stored errors instead.
 
     Such a step may have lost a race, or the agent may have handled its error, for example with a fallback.
 
@@ -120,54 +105,6 @@ def input_to_json(input: Any, agent: AnyAgent | None) -> Any:
     return data
 
 
-def input_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None) -> JsonObject:
-    """Returns the `input`, `agent` and `metadata` of a new run. The metadata also says which fields were not set."""
-    data = input_to_json(input, agent)
-    if isinstance(agent, TypedAgent) and isinstance(metadata, dict | None):
-        # The metadata may be copied from another run. Remove that run's description, and add the one for this input.
-        metadata = metadata and without_unset(metadata)
-        # The digest ties the description to this input. See `restore_input`.
-        if fields := describe_unset(input):
-            with_unset = (metadata or {}) | {UNSET: {"input": _digest_of(data), "fields": fields}}
-            if len(to_bytes(with_unset)) <= _MAX_METADATA_BYTES:
-                metadata = with_unset
-            else:
-                warn_once(ALL_SET_WARNING, agent.name, "the run's metadata has no room for the others")
-    return {"input": data, "agent": name_of_agent(agent), "metadata": metadata}
-
-
-def without_unset(metadata: JsonObject) -> JsonObject:
-    """Returns the metadata that the program has given to a run."""
-    return {name: value for name, value in metadata.items() if name != UNSET}
-
-
-def restore_input(value: Any, data: JsonObject, unset: Any, *, without: Collection[str] = ()) -> Any:
-    """Marks the fields of the input `value` that its sender had not set, and returns `value`.
-
-    `data` is the JSON of the input, and `unset` is the description that `input_fields` has stored. The top-level fields
-    in `without` are left alone. A host can pass its metadata on to a run with another input. The digest then differs,
-    and the description is ignored.
-    """
-    if isinstance(unset, dict) and unset.get("input") == _digest_of(data):
-        restore_unset(value, unset.get("fields"), without=without)
-    return value
-
-
-def unset_of_result(result: Any, agent: AnyAgent | None) -> list[JsonObject]:
-    """Returns the description of the fields that were not set."""
-    return describe_unset(result) if isinstance(agent, TypedAgent) else []
-
-
-def result_to_json(result: Any, agent: AnyAgent | None) -> Any:
-    """Returns the JSON of a result. It rejects one that would arrive as another value."""
-    location = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
-    data = _to_json_at(result, location)
-    if isinstance(agent, TypedAgent):
-        # JSON that does not fit the declared type is no error here. Whoever reads it with that type gets the error.
-        check_arrival(result, data, agent._result, location, must_fit=False)
-    return data
-
-
 def read_input(data: JsonObject, agent: AnyAgent | None) -> Any:
     """Returns an input with its declared type. A model that forbids the field `resume` gets the input without it."""
     if not isinstance(agent, TypedAgent):
@@ -181,22 +118,24 @@ def read_input(data: JsonObject, agent: AnyAgent | None) -> Any:
     return from_json({name: part for name, part in data.items() if name != "resume"}, agent._input, location)
 
 
+def result_to_json(result: Any, agent: AnyAgent | None) -> Any:
+    """Returns the JSON of a result. It rejects one that would arrive as another value."""
+    location = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
+    data = _to_json_at(result, location)
+    if isinstance(agent, TypedAgent):
+        # JSON that does not fit the declared type is no error here. Whoever reads it with that type gets the error.
+        check_arrival(result, data, agent._result, location, must_fit=False)
+    return data
+
+
+def unset_of_result(result: Any, agent: AnyAgent | None) -> list[JsonObject]:
+    """Describes which fields of the pydantic models in a result were not set, because its JSON does not show that."""
+    return describe_unset(result) if isinstance(agent, TypedAgent) else []
+
+
 def read_typed_result(data: Any, agent: AnyAgent | None) -> Any:
     """Returns a result with its declared type."""
     return from_json(data, agent._result, f"the result of {agent.name}") if isinstance(agent, TypedAgent) else data
-
-
-def _digest_of(data: JsonObject) -> str:
-    """Returns a hash of an input, without the parts that the cluster changes."""
-    stable_fields = {name: part for name, part in data.items() if name not in ("messages", "resume")}
-    return hashlib.sha256(json.dumps(_without_nulls(stable_fields), sort_keys=True).encode()).hexdigest()[:16]
-
-
-def _without_nulls(value: Any) -> Any:
-    """Removes all null fields, because the cluster removes null from the fields that AG-UI defines."""
-    if isinstance(value, dict):
-        return {name: _without_nulls(part) for name, part in value.items() if part is not None}
-    return [*map(_without_nulls, value)] if isinstance(value, list) else value
 
 
 def _to_json_at(value: Any, location: str) -> Any:

@@ -1,13 +1,10 @@
 """Sends requests to the nodes of a cluster, and retries them on the next node after a failure.
 
-A client has one current node, which gets all its requests until one of them fails. `_retry_policy.py` has the timeouts
-and pauses. All times are in seconds.
+For example, all requests go to node 1, until one times out there. That request is retried at node 2, which becomes the
+current node. Long polls would still wait at node 1, so they are aborted and retried, too: they are *movable*.
 
-A proxy in front of the nodes can respond to a request itself. Usually that passes, and the request is retried. The
-`rejection_detector` finds out when a proxy rejects a request for good, for example because of its size.
-
-A request is *movable* if it would wait long at a silent node, as a long poll does. When another request finds that node
-silent, the movable ones are aborted, so that they are retried elsewhere.
+An error can also come from a proxy in front of the nodes. It is retried as well, until the `rejection_detector` finds
+that the proxy rejects the request for good, as for its size. All times are in seconds.
 """
 
 import asyncio
@@ -144,8 +141,9 @@ class Nodes:
         """
         content = _encoded_body(body)
         headers = {"Accept": "application/json", **(headers or {})}
-        polls = wait > 0
-        slots = self._slot_pools.slots_for(method, path, headers, at_once=urgent or polls)
+        is_poll = wait > 0
+        needs_no_slot = urgent or is_poll
+        slots = self._slot_pools.slots_for(method, path, headers, at_once=needs_no_slot)
         retries = Retries(
             path, self.count, wait=wait, retry_timeout=retry_timeout, is_outcome_unknown=is_outcome_unknown
         )
@@ -157,7 +155,7 @@ class Nodes:
             timeout = retries.begin_attempt(len(content))
             try:
                 with slots.attempt():
-                    request = Request(method, url, path, encode_headers(headers), content, timeout, is_movable=polls)
+                    request = Request(method, url, path, encode_headers(headers), content, timeout, is_movable=is_poll)
                     response, data = await self._fetch(request)
                     slots.record_status(response.status)
             except InvalidRequest:
@@ -165,17 +163,34 @@ class Nodes:
             except NoAnswer as error:
                 failure = retries.record_no_response(url, error)
             else:
-                # `json_of` gives None for all but a successful response of runlog. `error_of` raises final errors.
-                if (result := json_of(method, path, response, data)) is not None:
+                result = json_of(method, path, response, data)
+                if result is not None:  # a node has responded with a success
                     detector.record_success()
                     return result
+                # This raises an error that no retry can cure, and returns any other.
                 failure = detector.error_of(response, data, retries.proxy_responses, len(content))
                 retries.record_failed_response(response.status, failure)
-                if rejection := detector.rejection(response.status, retries.proxy_responses, len(content), polls=polls):
+                rejection = detector.rejection(response.status, retries.proxy_responses, len(content), polls=is_poll)
+                if rejection:
                     return await resolve_rejection(rejection, retries.is_outcome_unknown, look_up)
                 if failure.code in final_codes:
                     raise failure
             await self._prepare_retry(url, failure, retries, extra_time)
+
+    async def _prepare_retry(
+        self, url: str, failure: RunlogError, retries: Retries, extra_time: Callable[[], float]
+    ) -> None:
+        """Leaves the node at which an attempt has failed. It raises the failure if the request gives up."""
+        self.switch_from(url)
+        # Abort the long polls at a silent address, so that they are retried. Even if that is the only address, a proxy
+        # behind it can send the retries to another node.
+        if retries.was_node_silent:
+            await self._transport.abandon(url, only_movable=True)
+        decision = retries.decide(failure, extra_time)
+        if decision == "give up":
+            raise failure
+        if decision == "pause":
+            await self._pause(retries.earlier_pauses, failure)
 
     async def when_upgraded(self, request: Callable[[], Awaitable[T]], warning: str) -> T:
         """Repeats a request until a node is new enough for it. It logs the warning once."""
@@ -253,21 +268,6 @@ class Nodes:
         finally:
             if response is not None:
                 await response.close()
-
-    async def _prepare_retry(
-        self, url: str, failure: RunlogError, retries: Retries, extra_time: Callable[[], float]
-    ) -> None:
-        """Leaves the node at which an attempt has failed. It raises the failure if the request gives up."""
-        self.switch_from(url)
-        # Abort the long polls at a silent address, so that they are retried. Even if that is the only address, a proxy
-        # behind it can send the retries to another node.
-        if retries.was_node_silent:
-            await self._transport.abandon(url, only_movable=True)
-        decision = retries.decide(failure, extra_time)
-        if decision == "give up":
-            raise failure
-        if decision == "pause":
-            await self._pause(retries.earlier_pauses, failure)
 
     async def _fetch(self, request: Request) -> tuple[Response, bytes]:
         response = await self._open(request)

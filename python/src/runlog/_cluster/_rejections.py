@@ -1,12 +1,13 @@
-"""Finds the outcome of a write that a proxy rejects for good, for example because of its size.
+"""Finds the outcome of a write that a proxy in front of the nodes rejects for good, as for its size.
 
-An earlier attempt of the same write may have passed the proxy, or may still arrive. So only a node can say what is
-stored. The client asks it with a small request that lacks the rejected content, a *look-up*.
+For example, the first attempt of a write passes the proxy, but its response is lost. The proxy rejects the retry with
+413. The write may be stored, or may still arrive, so only a node can say what has happened. The client asks it with a
+small request that lacks the rejected content, a *look-up*.
 
-Two kinds of writes have a look-up: an append, and a request with *calls*, each of which creates a child run.
+This file has the look-up for the creation of child runs. That for appends is in `_proxy_rejected_appends.py`.
 """
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
@@ -17,14 +18,9 @@ LookUp = Callable[[RunlogError, bool], Awaitable[JsonObject | None]]
 It returns the result of the write if that was carried out, and None if it never will be.
 """
 
-# The placeholder event of a look-up. Once it is stored, it is a "fence": it keeps a delayed append from being stored.
-_FENCE = b'[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]'
-_IMPOSSIBLE_TAIL = 2**53 - 1  # no run has this tail, so an append that expects it writes nothing
-_NOT_STORED = ("offset_conflict", "run_ended", "run_not_found")
-
 
 class CallInDoubt(RunlogError):
-    """A proxy has rejected the call of a child run, but an earlier attempt of the request can still create the child.
+    """A proxy has rejected a request for a child run, but an earlier attempt of the request can still create the child.
 
     Only the end of the run prevents that, so the step of the call must not fail.
     """
@@ -35,7 +31,7 @@ async def resolve_rejection(rejection: RunlogError, is_outcome_unknown: bool, lo
 
     `is_outcome_unknown` says whether an attempt has ended without an outcome.
     """
-    fallback_error = _unknown_outcome_error(rejection) if is_outcome_unknown else rejection
+    fallback_error = unknown_outcome_error(rejection) if is_outcome_unknown else rejection
     if look_up is None:
         raise fallback_error
     try:
@@ -50,61 +46,13 @@ async def resolve_rejection(rejection: RunlogError, is_outcome_unknown: bool, lo
     return response
 
 
-async def look_up_append(
-    post: Callable[..., Awaitable[JsonObject]],
-    headers: Mapping[str, object],
-    on_fence: Callable[[], None] | None,
-    rejection: RunlogError,
-    is_outcome_unknown: bool,
-) -> JsonObject | None:
-    """The `LookUp` of an append. It sends a small placeholder event with the same producer number.
-
-    A client numbers its appends, and a node stores only one append with each producer number. The placeholder is sent
-    in one of two ways:
-
-    - As a probe, with an impossible expected offset, so that it writes nothing. A node checks the producer number
-      first. So `producer_conflict` means that the append is stored.
-    - As a fence, if an earlier attempt can still arrive. Unless the append is stored, the placeholder is then written,
-      and uses the number up. `on_fence` is called after that. Without `on_fence`, the outcome stays unknown.
-    """
-
-    async def post_placeholder(headers: Mapping[str, object], *, writes: bool = False) -> JsonObject:
-        """Returns the result, or the problem with which the node has rejected the event."""
-        try:
-            return await post(_FENCE, headers=headers if writes else {**headers, "Expected-Offset": _IMPOSSIBLE_TAIL})
-        except RunlogError as error:
-            if error.code == "invalid_event":  # nothing can come before RUN_STARTED
-                raise _unknown_outcome_error(rejection) from error
-            if error.code not in ("producer_conflict", *_NOT_STORED):
-                raise
-            return error.problem
-
-    # One request does both: it finds out whether the append is stored, and writes the fence if one is needed.
-    needs_fence = is_outcome_unknown and on_fence is not None
-    code = (await post_placeholder(headers, writes=needs_fence)).get("code")
-    # Only a problem has a code. So without one, the node has stored the fence, and will never store the append.
-    if code is None and on_fence:
-        on_fence()
-        return None
-    if code in _NOT_STORED:
-        # The append is not stored now. But without a fence, an earlier attempt can be stored until the run ends.
-        if is_outcome_unknown and code != "run_ended":
-            raise _unknown_outcome_error(rejection)
-        return None
-    # The append is stored. Another probe, without the producer, fails with a problem that shows the run's tail.
-    problem = await post_placeholder({name: value for name, value in headers.items() if name == "Run-Epoch"})
-    tail = problem["terminalOffset"] + 1 if "terminalOffset" in problem else problem.get("tail", 0)
-    # The first offset is unknown. A node gives the same response for a duplicate whose offset it has forgotten.
-    return {"firstOffset": 0, "tail": tail, "duplicate": True, "forgotten": True}
-
-
 async def look_up_calls(
     post: Callable[[JsonObject], Awaitable[JsonObject]],
     calls: Sequence[JsonObject],
     rejection: RunlogError,
     is_outcome_unknown: bool,
 ) -> JsonObject | None:
-    """The `LookUp` of calls, which create child runs.
+    """The `LookUp` of a request with `calls`, each of which creates a child run.
 
     It sends the calls with an input that a node rejects. So the node creates no child, and returns those that exist.
     """
@@ -129,5 +77,5 @@ def _has_child(state: JsonObject) -> bool:
     return not state["ended"] or "endedAt" in state
 
 
-def _unknown_outcome_error(rejection: RunlogError) -> RunlogError:
+def unknown_outcome_error(rejection: RunlogError) -> RunlogError:
     return RunlogError("unreachable", f"{rejection.detail}, but an earlier attempt may have been carried out")

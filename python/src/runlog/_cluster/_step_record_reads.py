@@ -13,9 +13,9 @@ from .._api_types import EventEnvelope, JsonObject, Query, RecordsPage, StepReco
 from .._errors import RunlogError
 from .._events import object_in
 from ._api_paths import run_path, thread_path
-from ._history import read_thread_page
 from ._nodes import Nodes
 from ._run_reads import LARGEST_PAGE
+from ._thread_runs import read_thread_page
 
 
 @dataclass

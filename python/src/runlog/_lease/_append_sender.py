@@ -1,10 +1,11 @@
 """Sends the queued appends of one run in order, and stores each of them once, also if responses get lost.
 
-A run has one request in progress at a time. Its sequence number lets a node recognize a retry. Usually a task works
-through the queue. But if the client is busy and the queue has only text, the sender waits for the `AppendBatcher`,
-which sends the text of many runs together. Meanwhile further deltas are merged into that text.
+A run has one request in progress at a time. Its sequence number lets a node recognize a retry. A retry must have the
+same events, so an append is *sealed* when it is first sent. It takes one of two ways:
 
-An append is "sealed" when it is first sent. It then takes no more events, because a retry must have the same ones.
+- Usually a task sends the queue, request by request (`_send_all`).
+- If the client is busy and the queue has only text, the run joins a *batch*, which is one request for many runs. The
+  `AppendBatcher` fetches the text with `on_batch_send`, and reports with `on_batch_result`.
 """
 
 import asyncio
@@ -21,17 +22,14 @@ from ._append_queue import AppendQueue, QueuedAppend
 from ._append_size_limits import check_size
 from ._held_run import HeldRun
 
-_DEFER_TIME = 0.02  # the seconds for which an event that is not urgent waits to share an append (`start_later`)
+_DEFER_TIME = 0.02  # seconds
 
 REJECTIONS = ("invalid_event", "too_large")
 """The codes with which the log rejects events because of their content. The run can continue."""
 
 
 class AppendSender:
-    """Works through an `AppendQueue`, in the event loop of its run.
-
-    While it waits for a batch, the batcher calls its methods `on_batch_send` and `on_batch_result`.
-    """
+    """Works through an `AppendQueue`, in the event loop of its run."""
 
     def __init__(self, batcher: AppendBatcher, queue: AppendQueue, held_run: HeldRun, retry_timeout: float) -> None:
         self._batcher, self._queue, self._held_run, self._retry_timeout = batcher, queue, held_run, retry_timeout
@@ -53,7 +51,7 @@ class AppendSender:
             self._sending = self._context.copy().run(self._held_run.loop.create_task, self._send_all())
 
     def start_later(self) -> None:
-        """Calls `start` after a moment."""
+        """Calls `start` after a moment, so that an event that is not urgent can share a request with the next ones."""
         self._start_timer = self._start_timer or self._held_run.call_later(_DEFER_TIME, self.start)
 
     def start_or_join_batch(self) -> None:
@@ -76,6 +74,56 @@ class AppendSender:
         if self._sending:
             self._sending.cancel()
             await asyncio.wait([self._sending])
+
+    async def _send_all(self) -> None:
+        """Sends the appends of the queue in order, and gives their callers the results."""
+        # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
+        # The next task then repeats the same request.
+        while not self._queue.is_empty:
+            appends = self._queue.seal_next_request()  # the oldest, and the next one if both fit into a request
+            oldest = appends[0]
+            try:
+                await _prepend_first_events(oldest)
+                await self._send(_events_of(appends), was_batched=bool(oldest.batched_at))
+            except RunlogError as error:
+                if not _can_continue_after(error, appends):
+                    # After too_large, the host can still end the run.
+                    self._stop_run(error, is_lasting=error.code != "too_large")
+                    return
+                if oldest.includes_next:  # the log has rejected two appends together. Send them apart to find the cause
+                    oldest.includes_next = False
+                    continue
+                _report_rejection(oldest, error)
+            except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
+                self._stop_run(_internal_error(defect), is_lasting=True)
+                return
+            for _ in appends:
+                self._queue.finish_oldest()
+            if self._try_to_join_batch():
+                return
+
+    async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
+        """Sends one request. `was_batched` says that a batch had these events before, and may have stored them."""
+        numbers, body = self._numbers(), _array_of(events)
+        sent_at = time.monotonic()
+        result = await self._batcher.send(
+            self._held_run.run_id,
+            numbers,
+            body,
+            retry_timeout=self._retry_timeout,
+            extra_time=partial(self._held_run.extra_retry_time, sent_at),
+            # If a proxy rejects the append, a placeholder (a "fence") can be stored instead. It uses the number up.
+            on_fence=self._next_sequence,
+            was_batched=was_batched,
+        )
+        self._confirm(result, sent_at)
+
+    def _try_to_join_batch(self) -> bool:
+        """If the queue has only text and the client is busy, queues it for a batch. Returns whether it is queued."""
+        if not self._queue.has_only_text or self._held_run.has_stopped:
+            return False
+        self._is_in_batch_queue = self._is_in_batch_queue or self._batcher.queue_text_if_busy(self)
+        return self._is_in_batch_queue
 
     def on_batch_send(self) -> bytes | None:
         """Is called when the batch is sent. Returns the run's line in it, or None if the run has left the batch."""
@@ -102,61 +150,6 @@ class AppendSender:
     def _can_send(self) -> bool:
         return not self._queue.is_empty and not self.is_broken and (self._sending is None or self._sending.done())
 
-    def _try_to_join_batch(self) -> bool:
-        """If the queue has only text and the client is busy, queues it for a batch. Returns whether it is queued."""
-        if not self._queue.has_only_text or self._held_run.has_stopped:
-            return False
-        self._is_in_batch_queue = self._is_in_batch_queue or self._batcher.queue_text_if_busy(self)
-        return self._is_in_batch_queue
-
-    async def _send_all(self) -> None:
-        """Sends the appends of the queue in order, and gives their callers the results."""
-        # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
-        # The next task then repeats the same request.
-        while not self._queue.is_empty:
-            # This is the oldest append. If its flag `includes_next` is set, the next append shares the request.
-            appends = self._queue.seal_next_request()
-            oldest = appends[0]
-            try:
-                await _prepend_first_events(oldest)
-                # `batched_at` is 0, unless a batch had this append and has brought no result for it.
-                await self._send(_events_of(appends), was_batched=bool(oldest.batched_at))
-            except RunlogError as error:
-                if not _can_continue_after(error, appends):
-                    # After too_large, the host can still end the run.
-                    self._stop_run(error, is_lasting=error.code != "too_large")
-                    return
-                # The request had two appends, and the log has rejected them together. Send them apart, so that only the
-                # cause fails.
-                if oldest.includes_next:
-                    oldest.includes_next = False
-                    continue
-                _report_rejection(oldest, error)
-            except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
-                self._stop_run(_internal_error(defect), is_lasting=True)
-                return
-            for _ in appends:
-                self._queue.finish_oldest()
-            if self._try_to_join_batch():
-                return
-
-    async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
-        """Sends one request. `was_batched` says that a batch had these events before, and may have stored them."""
-        numbers, body = self._numbers(), _array_of(events)
-        sent_at = time.monotonic()
-        result = await self._batcher.send(
-            self._held_run.run_id,
-            numbers,
-            body,
-            retry_timeout=self._retry_timeout,
-            extra_time=partial(self._held_run.extra_retry_time, sent_at),
-            # If a proxy rejects the append, the client can store a "fence" under its sequence number, so that no
-            # delayed attempt is stored later. That uses the number up.
-            on_fence=self._next_sequence,
-            was_batched=was_batched,
-        )
-        self._confirm(result, sent_at)
-
     def _numbers(self) -> AppendNumbers:
         epoch = self._held_run.epoch  # each epoch has one writer, so all hosts can use the same producer
         return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
@@ -176,7 +169,7 @@ class AppendSender:
 
 
 async def _prepend_first_events(append: QueuedAppend) -> None:
-    """Calls `first_events`, a callback for events that can only be computed once all earlier events are stored."""
+    """Adds the events that the caller can compute only now, when all earlier ones are stored."""
     if append.first_events:
         first_events = await append.first_events()
         append.events[:0] = map(to_bytes, first_events)
@@ -185,8 +178,8 @@ async def _prepend_first_events(append: QueuedAppend) -> None:
 
 
 def _can_continue_after(error: RunlogError, appends: list[QueuedAppend]) -> bool:
-    # `may_be_rejected` says that the run can do without an append. Of two appends, the second always has this flag.
-    return appends[-1].may_be_rejected and error.code in REJECTIONS
+    can_do_without = appends[-1].may_be_rejected  # always true for the second of two appends
+    return can_do_without and error.code in REJECTIONS
 
 
 def _report_rejection(append: QueuedAppend, error: RunlogError) -> None:

@@ -1,8 +1,10 @@
 """Claims runs that are ready, with long polls (POST /v1/claims). Each claimed run comes with its lease.
 
-A lease can expire although its host still works on the run. That host must not take the run over from itself. So before
-a node hands out such runs, it lists their leases in `expired`, with a token in `confirmation`. The host *confirms* that
-it works on none of them by repeating the claim with that token in the parameter `confirmed`.
+A host must not take a run over from itself. Say that its lease on `r1` has expired during a network outage, while the
+agent goes on. The node does not hand `r1` out at once. It responds with `expired: [r1]` and a token, and the host
+
+- renews the lease and claims again, if it still works on `r1`.
+- repeats the claim with the token otherwise. That *confirms* that it can take `r1`.
 """
 
 import asyncio
@@ -29,8 +31,9 @@ _MAX_RUNS = 1000  # that one claim can ask for
 # A claim asks for at most 1.5 times as many runs as the last one has got, so that the fastest host does not take a
 # whole burst. That limit never falls below this number.
 _MIN_RUNS = 4
-# The value of `confirmed` while the host has no token to send. It makes the node ask for a confirmation.
-_NOTHING_CONFIRMED = "none"
+_NO_TOKEN = "none"  # says that the host can confirm, so that the node asks for it
+# A response has these once: four for the run's `Clock`, and how long a run that waits for children may stay here.
+_FIELDS_FOR_EACH_RUN = ("now", "clock", "leaps", "skippedMs", "stayMs")
 _SHORT_RETRY_TIME = 2.0  # seconds, for requests whose failure the host can ignore
 
 
@@ -47,9 +50,7 @@ class Claims:
     ) -> None:
         """`fields` are those that all claims have.
 
-        `above_chars` is set if the host summarizes conversations: it is the length above which one needs a summary.
-
-        `works_on` says whether this host still works on a run at an epoch.
+        `works_on` says whether this host still works on a run at an epoch. `above_chars` is that of `Summarize`.
         """
         self._works_on = works_on
         self._nodes, self._levels, self._fields = nodes, levels, fields
@@ -96,18 +97,15 @@ class Claims:
         return []
 
     async def leave(self) -> None:
-        """Tells the cluster that this host is gone.
-
-        The cluster can start ("wake") hosts with a webhook. It then does so at once for the next ready run.
-        """
+        """Tells the cluster that this host is gone. If a webhook starts hosts, the next ready run calls it at once."""
         path = f"/v1/claims?instance={self._instance}&leaves=true"
-        with contextlib.suppress(RunlogError):  # then the wake comes a lease later
+        with contextlib.suppress(RunlogError):  # then that call comes a lease later
             await self._nodes.send("POST", path, {**self._fields, "max": 0}, final_codes=OLD_CLUSTER_CODES)
 
     async def _end_early(self, key: uuid.UUID, slots: ConcurrencySlots, count: int) -> None:
         """Ends a waiting claim when the host has fewer free slots than the claim has asked for.
 
-        That happens when a run has given up its slot to wait for its children, and takes a slot again. A second request
+        A run frees its slot while it waits for its children, and can take one again during the claim. A second request
         with the same key ends the first. The response to the first has the runs, if there are any.
         """
         await slots.until(lambda free: free < count)
@@ -115,28 +113,20 @@ class Claims:
             await self._send(key, 0, 0.0, _SHORT_RETRY_TIME)
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float) -> list[LeasedRun]:
-        """Sends a claim, and returns its runs.
-
-        If the node asks for a confirmation, there are two cases. If this host works on none of the expired runs, it
-        confirms. Otherwise it renews the leases of its own runs, and claims again without confirming. If a renewal
-        fails, the result is empty.
-        """
+        """Sends a claim, and returns its runs. It returns none if it fails to renew an expired lease of this host."""
         began = sent = time.monotonic()
-        response = await self._post(key, count, wait, retry_timeout, _NOTHING_CONFIRMED)
+        response = await self._post(key, count, wait, retry_timeout, _NO_TOKEN)
         while confirmation := response.get("confirmation"):
             still_held = [lease for lease in response["expired"] if self._works_on(lease["runId"], lease["epoch"])]
             if not await self._renew(still_held):
                 return []
             sent = time.monotonic()
-            response = await self._post(
-                key, count, 0.0, retry_timeout, _NOTHING_CONFIRMED if still_held else confirmation
-            )
-        # Each run also gets the response's fields about time: the state of the cluster's clocks, and how long the host
-        # may keep a run that waits for children (`stayMs`). `waitedMs` is the time that passed before its lease began.
-        times = {name: response.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
-        waited = int((sent - began) * 1000) + (response.get("waitedMs") or 0)
-        runs = [run | times | {"waitedMs": waited, "instance": self._instance} for run in response["runs"]]
-        return cast(list[LeasedRun], runs)
+            token = _NO_TOKEN if still_held else confirmation
+            response = await self._post(key, count, 0.0, retry_timeout, token)
+        shared_fields = {name: response.get(name) for name in _FIELDS_FOR_EACH_RUN}
+        waited_for_lease = int((sent - began) * 1000) + (response.get("waitedMs") or 0)
+        shared_fields |= {"waitedMs": waited_for_lease, "instance": self._instance}
+        return cast(list[LeasedRun], [run | shared_fields for run in response["runs"]])
 
     async def _post(
         self, key: uuid.UUID, count: int, wait: float, retry_timeout: float, confirmed: str

@@ -30,7 +30,7 @@ _EPOCHS_PER_CYCLE = 1_000_000_000
 class HeldRun:
     """A run whose lease this process has."""
 
-    # The code that hosts the run replaces these defaults.
+    # Settings that other parts of the host store here, for the code that executes the run.
     slots: ConcurrencySlots | None = None
     """The concurrency slots of the `serve` that has claimed the run."""
     has_lasting_host = False
@@ -43,10 +43,9 @@ class HeldRun:
     has_global_hooks = True
     """Whether the package finds the tasks and threads that the agent starts."""
     is_bound = False
-    """Whether all calls of models and durable tools have so far named this run, as with `bind_to_run`.
+    """Whether the program has named this run in all calls of models and tools so far, with `bind_to_run`.
 
-    `bind_to_run` sets it. models/_calling_run.py clears it after a call that only inherits the run from its context,
-    and reads it to decide whether to warn that a shared queue can mix up the calls of several runs.
+    Such a run needs no warning that a shared queue can mix up the calls of several runs.
     """
     stay_time = 0.0
     """How many seconds the host may keep the run while it only waits for children."""
@@ -110,11 +109,12 @@ class HeldRun:
     def extra_retry_time(self, sent_at: float) -> float:
         """Returns how much longer to retry an append that was first sent at a monotonic time.
 
-        If renewals succeed while the append fails, a retry is better than giving up, because another host would only
-        repeat the step. So the extra time is that from the first attempt to the last confirmation of the lease. Its
-        limit is long enough to detect a firewall that blocks the append, which takes `BLOCKED_TIME`.
+        For example, an append has failed for 30 s, but a renewal has succeeded after 25 s. So the host still has the
+        run, and retries 25 s longer: another host would only repeat the step.
         """
-        return min(max(self._confirmed_at - sent_at, 0.0), 2 * BLOCKED_TIME)
+        lease_confirmed_for = max(self._confirmed_at - sent_at, 0.0)
+        limit = 2 * BLOCKED_TIME  # long enough to detect a firewall that blocks the append
+        return min(lease_confirmed_for, limit)
 
     @property
     def draining(self) -> bool:
@@ -130,12 +130,6 @@ class HeldRun:
         """Raises CancelledError if the work has stopped."""
         if self.has_stopped:
             raise asyncio.CancelledError
-
-    def call_later(self, seconds: float, callback: Callable[..., object], *arguments: object) -> asyncio.TimerHandle:
-        """Sets a timer with an empty context. asyncio keeps a cancelled timer until its time, and the caller's context
-        would keep the run in memory.
-        """
-        return self.loop.call_later(seconds, callback, *arguments, context=Context())
 
     def drain(self) -> None:
         """Lets no new step begin."""
@@ -166,11 +160,17 @@ class HeldRun:
         if response.get("cancelRequested"):
             self.cancel()
 
+    def call_later(self, seconds: float, callback: Callable[..., object], *arguments: object) -> asyncio.TimerHandle:
+        """Sets a timer with an empty context. asyncio keeps a cancelled timer until its time, and the caller's context
+        would keep the run in memory.
+        """
+        return self.loop.call_later(seconds, callback, *arguments, context=Context())
+
 
 def lease_number_of(epoch: int) -> int:
     """Returns how many leases a run has had.
 
-    The epoch grows by one with each lease. But the cluster can add a multiple of a billion, to tell the run from a
-    deleted one with the same id, or after a restore.
+    Epoch 2 is the second lease, and so is 1_000_000_002. The cluster adds billions after a restore, or to tell the run
+    from a deleted one with the same id.
     """
     return epoch % _EPOCHS_PER_CYCLE

@@ -1,10 +1,10 @@
 """Takes the events that one host writes to one run. They wait in an `AppendQueue`, and an `AppendSender` stores them.
 
-There are two kinds of writes. A commit, such as a step record, has a caller that waits until it is stored. Live events,
-such as the deltas of a text, have none, and can come from any thread.
+For example, a step streams "Hel" and "lo", and then returns. The two deltas are *live events*: nobody waits for them,
+and any thread may add them. The step's record is a *commit*: the step waits until it is stored.
 
-The log accepts or rejects an append as a whole. So only small, valid events *share* an append with their neighbours. An
-event that the log may reject is sent *alone*. The sender is *broken* after a lasting error or `close`.
+Small, valid events share an append, to save requests. But the log rejects an append as a whole, so an event that may be
+too large or invalid gets one of its own.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ class RunWriter:
     def __init__(self, appends: AppendBatcher, held_run: HeldRun, retry_timeout: float) -> None:
         self.held_run = held_run
         self.commits = 0
-        """Counts the commits. The inbox step compares it, to notice that another step has begun one meanwhile."""
+        """How many commits have begun. By this, a step can notice that another one has written meanwhile."""
         self._queue = AppendQueue(held_run)
         self._sender = AppendSender(appends, self._queue, held_run, retry_timeout)
         self._loop_thread = threading.get_ident()
@@ -57,9 +57,9 @@ class RunWriter:
     def stream_delta(self, source: str, head: bytes, delta: str) -> None:
         """Like `stream`, for a delta of a message.
 
-        `source` names who writes the text, such as a step. `head` is the JSON of the event up to its text (see
-        `delta_head`). The delta is merged into the source's last one, if that belongs to the same message and is not
-        sent yet. So it can overtake the text of parallel steps, but no other event.
+        `source` names the writer, such as a step. `head` is the event's JSON before the text: `{"type":…,"delta":"`.
+        If the source's last delta has the same head and is not sent yet, the text is added to it. So it can overtake
+        the text of parallel steps, but no other event.
         """
         if self._queue.add_delta(source, head, delta):
             self._in_loop(self._sender.start_or_join_batch)
@@ -68,19 +68,6 @@ class RunWriter:
         """Like `stream`, but the event waits a moment for the next append. It keeps its position in the order."""
         if self._queue.add_shared(to_bytes(event)):
             self._in_loop(self._sender.start_later)
-
-    async def commit_shared(self, event: JsonObject) -> None:
-        """Like `commit`, for a valid event. If it is small, it shares an append with its neighbours."""
-        data = to_bytes(event)
-        if len(data) > MAX_SHARED_EVENT_BYTES or self._sender.is_broken:
-            return await self.commit([data])
-        if append := self._queue.add_shared(data):
-            self.commits += 1
-            stored = self.held_run.loop.create_future()
-            append.waiters.append(stored)
-            self._sender.start()
-            await stored
-        self.held_run.raise_if_stopped()
 
     async def commit(self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
@@ -94,15 +81,26 @@ class RunWriter:
         await self._enqueue(events, first)
         self.held_run.raise_if_stopped()
 
+    async def commit_shared(self, event: JsonObject) -> None:
+        """Like `commit`, for a valid event. If it is small, it shares an append with its neighbours."""
+        data = to_bytes(event)
+        if len(data) > MAX_SHARED_EVENT_BYTES or self._sender.is_broken:  # `commit` cancels if nothing can be sent
+            return await self.commit([data])
+        if append := self._queue.add_shared(data):
+            self.commits += 1
+            stored = self.held_run.loop.create_future()
+            append.waiters.append(stored)
+            self._sender.start()
+            await stored
+        self.held_run.raise_if_stopped()
+
     async def commit_inbox(self, events: Sequence[JsonObject | bytes]) -> asyncio.CancelledError | None:
         """Like `commit`, for the append with which `run.inbox` takes new messages out of the thread's queue.
 
-        The node has chosen these events, so their size is not checked. Several of them can be large.
-
-        If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
+        No message may get lost. So if the caller is cancelled, this waits on, and then returns that cancel.
         """
         self.held_run.raise_if_stopped()
-        stored = self._enqueue(events, is_inbox=True)
+        stored = self._enqueue(events, checks_size=False)  # the node has chosen them, and several can be large
         cancel = None
         while not stored.done() and not self.held_run.has_stopped:
             try:
@@ -139,10 +137,10 @@ class RunWriter:
         await self._sender.close()
 
     def _enqueue(
-        self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None, *, is_inbox: bool = False
+        self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None, *, checks_size: bool = True
     ) -> asyncio.Future[None]:
         encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
-        if not is_inbox:  # otherwise the node has chosen the events
+        if checks_size:
             check_size(encoded)
         self.commits += 1
         stored = self.held_run.loop.create_future()

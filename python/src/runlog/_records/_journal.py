@@ -1,23 +1,20 @@
 """The journal: what the earlier hosts of a run have stored, indexed by step name.
 
-A host that takes over a run executes the agent from its start, and skips the finished steps. So it first reads the
-run's events and step records into a Journal (`_journal_reading.py`). The replay then looks up each step there.
+A new host executes the agent from its start, and looks up each step here. Say that the log has these records:
 
-One field of a step record tells its kind, and holds the step's name:
+    {"begin": "plan#1"}  {"step": "plan#1", "value": 7}      `plan#1` is finished, and does not run again.
+    {"begin": "pay#1"}   {"retry": "pay#1"}                  The first attempt of `pay#1` has failed.
+    {"begin": "pay#1"}                                       The second was cut off: its host has died.
 
-- `begin`: an attempt has begun.
-- `retry`: an attempt has failed, and another one will follow.
-- `step`: the step has ended. This record is its outcome: a value, an error, or `interrupted`.
-- `cancelled`: the agent has cancelled the step.
+A `step` record is an *outcome*: a value, an error, or `interrupted`. A step can also end with a `cancelled` record.
+`outer#1/inner#2` is the second call of `inner` in the scope `outer#1/`. A step named `tool:…` executes a tool call.
 
-A `shown` record belongs to no step. It has a key for some events outside steps, so that no host appends them twice.
+The records of two kinds of other runs count, too:
 
-A name is a path: `outer#1/inner#2` is the second call of `inner` in the function of `outer`. Its scope prefix is
-`outer#1/`. A step named `tool:…` executes a tool call.
-
-Two kinds of other runs contribute records: the failed runs that this run retries ("retried runs"), and the incomplete
-runs that have resumed the same interrupts ("earlier runs", see `_steps_of_earlier_resumes.py`). An outcome from a
-retried run can be *optional*: the agent gets it if it calls the step again, but it need not call it.
+- *Retried runs* are the failed runs that this run retries. Their outcomes can be *optional*: the agent gets them if it
+  calls the step again, but it need not call it.
+- *Earlier runs* have resumed the same interrupts, such as an approval, and have not completed. This run continues
+  their tools.
 """
 
 import math
@@ -31,9 +28,8 @@ from ._failures import is_unstored
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
 
-# The records and tool calls of retried runs have no offset in this run, so they get these, which precede all real ones.
-# A tool that a retried run has begun thus has its `begin` (-2) before its TOOL_CALL_START (-1). In that order,
-# `_is_call_of_this_run` does not mistake the tool call for one of this run.
+# What comes from retried runs has no offset in this run. With these, it precedes all real offsets, and
+# `_is_call_of_this_run` is false for a tool that a retried run has begun.
 _RETRIED_RECORD_OFFSET = -2
 _RETRIED_CALL_OFFSET = -1
 
@@ -67,6 +63,8 @@ class Journal:
     """The outcome of each finished step. The outcome of a tool also has the `content` of its result."""
     cancelled: dict[str, JsonObject] = field(default_factory=dict)
     """The record of each step that the agent has cancelled."""
+    has_turns: bool = False
+    """Whether the optional outcomes have a `turn`, the number with which the node gives their order."""
     has_graph: bool = False
     """Whether the run has records of LangGraph."""
     earlier_steps: EarlierSteps = field(default_factory=EarlierSteps)
@@ -78,8 +76,6 @@ class Journal:
     has_result_by_call_id: dict[str, bool] = field(default_factory=dict)
     retried_calls: set[str] = field(default_factory=set)
     """The ids in `has_result_by_call_id` that belong to retried runs."""
-    has_turns: bool = False
-    """Whether the runlog node has numbered the optional outcomes (see `is_optional`) with a `turn`: their order."""
 
     # What must not be counted or stored twice.
     usage: list[JsonObject] = field(default_factory=list)
@@ -87,13 +83,13 @@ class Journal:
     instruction_digests: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
     published_keys: set[str] = field(default_factory=set)
-    """The keys of the `shown` records."""
+    """The keys under which events were published outside steps, so that no host appends them again."""
 
     # What has happened to the earlier hosts.
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
     cut_offs: int = 0
-    """How often a serverless invocation has run out of time, since the last finished step of the run."""
+    """How many serverless hosts have run out of time since the last finished step."""
     releases_to_wait: int = 0
     """How often a host has released the run because it only waited. Such a change of host is not a takeover."""
     first_read_at: float = math.inf
@@ -111,6 +107,48 @@ class Journal:
         """Whether the run resumes interrupts of an earlier run."""
         input = (self.started or {}).get("input")
         return isinstance(input, dict) and bool(input.get("resume"))
+
+    def add_record(self, record: JsonObject, offset: int | None = None) -> str:
+        """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
+
+        `offset` is None for a record that was not read from the log of this run.
+        """
+        name = name_of(record)
+        if "begin" in record:
+            self.attempt_counts[name] = self.attempt_counts.get(name, 0) + 1
+            self.begin_records[name] = record
+            self.retry_times.pop(name, None)
+            if offset is not None:
+                self._first_begin_offset_by_step.setdefault(name, offset)
+        elif "cancelled" in record:
+            self.cancelled[name] = record
+        elif "retry" in record:
+            self.retry_counts[name] += 1
+            self.retry_times[name] = record.get("until") or 0
+            self._last_failed_attempts[name] = self.attempt_counts[name]
+            self._reset_inside(f"{name}/")
+        elif name:  # a `step` record. A record that belongs to no step has an empty name
+            self.finished[name] = record
+        return name
+
+    def add_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
+        """Records the tool calls that have started or have got their results.
+
+        The default `offset` is for events that this host appends itself: they come after all that it has read.
+        """
+        for event in events:
+            kind, call_id = event.get("type"), str(event.get("toolCallId"))
+            if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
+                self.has_result_by_call_id[call_id] = kind == "TOOL_CALL_RESULT"
+            if kind == "TOOL_CALL_START":
+                self._first_start_offset_by_call_id.setdefault(call_id, offset)
+
+    def add_inner_outcome(self, record: JsonObject) -> None:
+        """Records the outcome that this host has just stored for an inner step. The outer step may run again."""
+        if _is_repeated_by_retry(record):
+            self._failed_here.add(record["step"])
+        else:
+            self.finished[record["step"]] = record
 
     def add_retried_runs(self, read: StepRecords) -> None:
         """Records what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
@@ -136,52 +174,6 @@ class Journal:
         for call_id in (*read.retried_calls, *read.retried_results):
             self.has_result_by_call_id.setdefault(call_id, call_id in read.retried_results)
 
-    def add_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
-        """Records the tool calls that have started or have got their results.
-
-        The default `offset` is for events that this host appends itself: they come after all that it has read.
-        """
-        for event in events:
-            kind, call_id = event.get("type"), str(event.get("toolCallId"))
-            if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
-                self.has_result_by_call_id[call_id] = kind == "TOOL_CALL_RESULT"
-            if kind == "TOOL_CALL_START":
-                self._first_start_offset_by_call_id.setdefault(call_id, offset)
-
-    def add_record(self, record: JsonObject, offset: int | None = None) -> str:
-        """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
-
-        `offset` is None for a record that was not read from the log of this run.
-
-        For example, a step has the records `begin`, `retry` and `begin`. Then `attempt_counts` counts 2, `retry_counts`
-        counts 1, and its last failed attempt is number 1. The second attempt has no end, so `is_cut_off` is true. A
-        `step` record would now put it into `finished`.
-        """
-        name = name_of(record)
-        if "begin" in record:
-            self.attempt_counts[name] = self.attempt_counts.get(name, 0) + 1
-            self.begin_records[name] = record
-            self.retry_times.pop(name, None)
-            if offset is not None:
-                self._first_begin_offset_by_step.setdefault(name, offset)
-        elif "cancelled" in record:
-            self.cancelled[name] = record
-        elif "retry" in record:
-            self.retry_counts[name] += 1
-            self.retry_times[name] = record.get("until") or 0
-            self._last_failed_attempts[name] = self.attempt_counts[name]
-            self._reset_inside(f"{name}/")
-        elif name:  # a `step` record. A record that belongs to no step has an empty name
-            self.finished[name] = record
-        return name
-
-    def add_inner_outcome(self, record: JsonObject) -> None:
-        """Records the outcome that this host has just stored for an inner step. The outer step may run again."""
-        if _is_repeated_by_retry(record):
-            self._failed_here.add(record["step"])
-        else:
-            self.finished[record["step"]] = record
-
     def is_optional(self, name: str) -> bool:
         """Returns whether a step has an optional outcome: one from a retried run, which the agent need not request."""
         return name in self.finished and "optional" in self.finished[name]
@@ -191,15 +183,15 @@ class Journal:
         return self.attempt_counts[name] > self._last_failed_attempts[name]
 
     def has_ended(self, name: str, attempt: int) -> bool:
-        """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
-        record = self.finished.get(name) or self.cancelled.get(name)
-        attempts = self.attempt_counts[name]
+        """Returns whether a step has ended in the attempt with this number, and was not interrupted."""
+        end = self.finished.get(name) or self.cancelled.get(name)
+        last_attempt = self.attempt_counts[name]
         # If an earlier run has finished this tool, the outcome and the attempts of that run count.
         for tool in self.earlier_steps.tools:
             if tool.name == name and tool.outcome:
-                record = tool.outcome
-                attempts = sum(earlier.get("begin") == name for earlier in tool.records)
-        return record is not None and not record.get("interrupted") and attempts == attempt
+                end = tool.outcome
+                last_attempt = sum(record.get("begin") == name for record in tool.records)
+        return end is not None and not end.get("interrupted") and last_attempt == attempt
 
     def continue_earlier_tool(self, call_id: str, name: str) -> EarlierStep | None:
         """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
@@ -230,10 +222,10 @@ class Journal:
         finished_here = {*self.finished}
         for record in tool.records_under(name):
             step = name_of(record)
-            # Take over each `begin`. Take over other records only for inner steps that this run has not finished.
-            if "begin" in record or (step != name and step not in finished_here):
+            is_inner = step != name
+            if "begin" in record or (is_inner and step not in finished_here):
                 self.add_record(record)
-                if step != name:
+                if is_inner:
                     inner[scope_of(step)].append(TimedRecord(record))
         # In the replay order, the records of the earlier run come before those of this run.
         for prefix, records in inner.items():

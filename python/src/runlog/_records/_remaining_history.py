@@ -1,8 +1,8 @@
 """Tracks which part of a scope's history a new host has yet to replay.
 
-A scope is the agent, or the function of one step. Its history lists the calls, cancels and results of its steps on the
-earlier hosts. The code can repeat a call or a cancel earlier than the history says. Such an entry counts as replayed
-at once, and is skipped when it reaches the front.
+A scope is the agent, or the function of one step. Say that its history is `call a, result a, call b`, and that the new
+host calls `b` first. That entry counts as replayed at once, but stays in the list. It is skipped when it reaches the
+front, after `call a` and `result a`.
 """
 
 from collections import deque
@@ -12,11 +12,7 @@ from ._scope_history import HistoryEntry
 
 
 class RemainingHistory:
-    """A history that shrinks during the replay.
-
-    `calls`, `cancels` and `results` name the steps of unreplayed entries. When the code repeats a call or a cancel, the
-    user of this class, such as `ReplayOrder`, removes the name from `calls` or `cancels` itself.
-    """
+    """A history that shrinks during the replay. `calls`, `cancels` and `results` name the steps still to replay."""
 
     def __init__(self, entries: Sequence[HistoryEntry]) -> None:
         self._entries = deque(entries)
@@ -56,6 +52,14 @@ class RemainingHistory:
         """Returns whether the result that preceded a call on the earlier host is still to come."""
         return self._result_before_call.get(name) in self.results
 
+    def mark_called(self, name: str) -> None:
+        """Counts the call of a step as replayed."""
+        self.calls.discard(name)
+
+    def mark_cancelled(self, name: str) -> None:
+        """Counts the cancel of a step as replayed."""
+        self.cancels.discard(name)
+
     def skip_replayed(self) -> bool:
         """Removes the replayed entries from the front. Returns whether there were any."""
         length_before = len(self._entries)
@@ -77,8 +81,7 @@ class RemainingHistory:
     def drop_calls(self, names: set[str]) -> None:
         """Stops expecting the calls and cancels of some steps.
 
-        Their results stay. Later records give their position in the history as a number of results (`seen`), which
-        includes these.
+        Their results stay, because later records give their position by counting the results before them.
         """
         self.calls -= names
         self.cancels -= names

@@ -104,7 +104,7 @@ class ReplayOrder(StepsByName):
 
     def call(self, name: str) -> JsonObject:
         """Records that the code calls a step, and returns extra fields for the step's first `begin` record."""
-        self._history.calls.discard(name)
+        self._history.mark_called(name)
         self.early_calls.call(name, is_early=self._history.is_call_early(name))
         if is_model_call(name):
             self._history.drop_calls(self.replies.add_call(name, is_recorded=name in self.recorded))
@@ -122,7 +122,7 @@ class ReplayOrder(StepsByName):
     def cancel(self, name: str) -> JsonObject | None:
         """Records that the code cancels a step. Returns the record to store, unless the history has the step's end."""
         self._open_steps.pop(name, None)
-        self._history.cancels.discard(name)
+        self._history.mark_cancelled(name)
         self._advance()
         if name in self._ended_in_history:
             return None

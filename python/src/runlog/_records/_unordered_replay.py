@@ -56,7 +56,7 @@ class StepsByName:
 
         The caller must call `stored_result` next, without an `await` in between.
         """
-        self._history.calls.discard(name)
+        self._history.mark_called(name)
         return {}
 
     def cancel(self, name: str) -> JsonObject | None:

@@ -12,7 +12,7 @@ from .._api_types import JsonObject
 from .._cluster._levels import LEVEL_10_ENDINGS, LEVEL_11_JOBS, LEVEL_16_UNSET_FIELDS
 from .._events import UNSET, to_text, without_none
 from .._step import key_of
-from .._typed import ALL_SET_WARNING
+from .._unset_input_fields import ALL_SET_WARNING
 from .._warnings import warn_once
 from ._execution import Execution
 from ._wait import Wait

@@ -18,7 +18,8 @@ from langgraph.checkpoint.base import Checkpoint, CheckpointMetadata, Checkpoint
 from langgraph.pregel import Pregel
 
 from .._api_types import JsonObject
-from .._cluster._history import has_deleted_runs, read_first_messages
+from .._cluster._history import read_first_messages
+from .._cluster._thread_runs import has_deleted_runs
 from .._errors import RunlogError
 from ._checkpoint_import_messages import read_turns
 from ._checkpoint_import_overlap import overlap_of

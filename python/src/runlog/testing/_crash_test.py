@@ -14,7 +14,8 @@ from typing import Any, Literal, get_args
 from .._durations import seconds_of
 from .._run import Agent
 from .._summary import Summarize
-from .._typed import AnyAgent, input_fields
+from .._typed import AnyAgent
+from .._unset_input_fields import input_fields
 from ._agent_under_test import Agents, AgentUnderTest
 from ._crash_points import CrashPoint, CrashPointIds, describe_first_difference
 from ._effects import Effect
