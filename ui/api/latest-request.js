@@ -18,6 +18,8 @@ export class LatestRequest {
   /** @type {K | undefined} */
   #wanted;
   #busy = false;
+  /** Whether `reload` was called after the last request began. Its response can then be out of date. */
+  #isOutdated = false;
 
   /**
    * @param {(key: K) => Promise<V>} load
@@ -40,15 +42,17 @@ export class LatestRequest {
     return this.value;
   }
 
-  /** Loads the last wanted key again. */
+  /** Loads the last wanted key again. If a request is running, another one follows it. */
   reload() {
+    this.#isOutdated = true;
     this.key = undefined;
     if (!this.#busy && this.#wanted !== undefined) this.#loadWanted();
   }
 
   async #loadWanted() {
     this.#busy = true;
-    while (this.key !== this.#wanted) {
+    while (this.key !== this.#wanted || this.#isOutdated) {
+      this.#isOutdated = false;
       const key = /** @type {K} */ (this.#wanted);
       try {
         this.value = await this.load(key);

@@ -84,8 +84,9 @@ export class LiveState {
       while (!done) {
         await new Promise((next) => setTimeout(next, pause));
         try {
-          this.moment = await momentAt(this.id, this.outline.tail, this.maxMessages);
-          done = true;
+          const { maxMessages } = this;
+          this.moment = await momentAt(this.id, this.outline.tail, maxMessages);
+          done = maxMessages === this.maxMessages; // the user can ask for more messages during the request
         } catch (e) {
           if (!isTemporary(e)) throw e;
           pause = 1000;
