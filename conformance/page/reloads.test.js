@@ -60,3 +60,21 @@ test("a run gets the messages that are wanted during a request", async () => {
   await elapse(1000);
   assert.equal(live.moment.messages.length, 3);
 });
+
+for (const [status, requests, errorCount] of [
+  [410, 1, 1],
+  [503, 5, 0],
+]) {
+  test(`a live run repeats a failed request only if that can help: status ${status}`, async () => {
+    const { live, errors } = liveState();
+    let sent = 0;
+    mock.method(globalThis, "fetch", async (/** @type {string} */ path) => {
+      if (path.includes("/events")) return new Response('data: {"offset":0,"event":{"type":"RUN_FINISHED"}}\n\n');
+      if (path.includes("/transcript")) sent++;
+      return Response.json({}, { status });
+    });
+    await live.follow(() => {});
+    await elapse(5000);
+    assert.deepEqual([sent, errors.length], [requests, errorCount]);
+  });
+}

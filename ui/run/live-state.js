@@ -20,6 +20,10 @@ export class LiveState {
   /** @type {Record[]} events that are not in the moment yet */
   #queued = [];
   #isLoading = false;
+  /**
+   * Whether a load has failed for good. The page then shows the error instead of the run, so nothing more is loaded.
+   */
+  #hasFailed = false;
 
   /**
    * @param {Frame} frame
@@ -76,7 +80,7 @@ export class LiveState {
 
   /** Loads the newest moment from the node. */
   async refresh() {
-    if (this.#isLoading) return;
+    if (this.#isLoading || this.#hasFailed) return;
     this.#isLoading = true;
     let pause = 100; // more events can come together with the first one
     try {
@@ -93,6 +97,7 @@ export class LiveState {
         }
       }
     } catch (e) {
+      this.#hasFailed = true;
       this.frame.fail(e);
     } finally {
       this.#isLoading = false;
