@@ -6,6 +6,7 @@ import { afterEach, beforeEach, mock, test } from "node:test";
 // The part of a browser that the modules use. lit-html calls createTreeWalker when it is imported.
 const document = Object.assign(new EventTarget(), { hidden: false, createTreeWalker() {} });
 Object.assign(globalThis, { document, sessionStorage: { getItem: () => null } });
+const { throttled } = await import("../../ui/api/change-feed.js");
 const { LatestRequest } = await import("../../ui/api/latest-request.js");
 const { LiveState } = await import("../../ui/run/live-state.js");
 
@@ -78,3 +79,19 @@ for (const [status, requests, errorCount] of [
     assert.deepEqual([sent, errors.length], [requests, errorCount]);
   });
 }
+
+test("the reloads of a hidden tab share one load when it is visible again", async () => {
+  const hide = (/** @type {boolean} */ hidden) =>
+    Object.assign(document, { hidden }).dispatchEvent(new Event("visibilitychange"));
+  const load = mock.fn(async () => {});
+  const reload = throttled(load, assert.ifError);
+  reload();
+  hide(true);
+  await elapse(1000);
+  reload();
+  await elapse(1000);
+  const whileHidden = load.mock.callCount();
+  hide(false);
+  await elapse(1000);
+  assert.deepEqual([whileHidden, load.mock.callCount()], [0, 1]);
+});

@@ -1,7 +1,7 @@
 // Follows the cluster's change feed, which reports when a run is created, acquired, ended and so on. The lists use it
 // to reload themselves.
 import { get } from "./request.js";
-import { follow } from "./stream.js";
+import { follow, visible } from "./stream.js";
 
 /** @import { Change, Frame } from "../types.d.ts" */
 
@@ -30,7 +30,8 @@ export async function followChanges(frame, onChange) {
 
 /**
  * Returns a function that schedules a call of load. Calls during the pause share one load. The pause is ten times as
- * long as the last load took, within limits, so a slow cluster gets fewer requests. A hidden tab skips the load.
+ * long as the last load took, within limits, so a slow cluster gets fewer requests. A hidden tab loads when it is
+ * visible again.
  * @param {() => Promise<void>} load
  * @param {(error: unknown) => void} fail
  */
@@ -41,9 +42,10 @@ export function throttled(load, fail) {
     if (waiting) return;
     waiting = true;
     setTimeout(async () => {
+      await visible();
       const start = performance.now();
       waiting = false;
-      if (!document.hidden) await load().catch(fail);
+      await load().catch(fail);
       const loadMs = performance.now() - start;
       pause = Math.min(maxPauseMs, Math.max(minPauseMs, 10 * loadMs));
     }, pause);

@@ -49,7 +49,7 @@ const idleTimeoutMs = 40_000;
  * Waits until the tab is visible.
  * @returns {Promise<void>}
  */
-const visible = () =>
+export const visible = () =>
   new Promise((done) => {
     const check = () => {
       if (document.hidden) return;
