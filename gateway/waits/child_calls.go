@@ -311,6 +311,9 @@ func timedOut(c *event.Call, message, code string) {
 
 // callEnd returns when a run has ended its call. A child with the status "waiting" has stopped at an interrupt, and its call goes
 // on until the cluster closes that interrupt. The cluster then sets UpdatedAt.
+//
+// The state has no other record of that time. So a later patch of such a child moves the end. If the patch comes after the caller's
+// retry was created and before that retry repeats the call, the retry keeps the failure.
 func callEnd(run *event.Run) event.Time {
 	if run.Status == event.StatusWaiting {
 		return run.UpdatedAt
