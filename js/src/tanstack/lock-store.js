@@ -94,7 +94,7 @@ class Lock {
     while (this.#epoch === 0) {
       const sentAt = Date.now();
       try {
-        const { epoch, expiresInMs = leaseMs } = await this.#nodes.json(this.#path, {
+        const { epoch } = await this.#nodes.json(this.#path, {
           method: "POST",
           headers: { "Idempotency-Key": crypto.randomUUID() },
           attemptMs: 25_000, // longer than `waitMs`, for which the node may hold the request
@@ -102,38 +102,51 @@ class Lock {
           json: { holder: this.#holder, leaseMs, waitMs: 10_000 },
         });
         this.#epoch = epoch;
-        // Take the later of two bounds. The lease has begun after `sentAt`, so it lasts at least `leaseMs` from then.
-        // It also lasts `expiresInMs` from the response, which is assumed to have been on its way for up to `leaseMs`.
-        this.#leaseValidUntil = Math.max(sentAt + leaseMs, Date.now() + expiresInMs - leaseMs);
+        this.#leaseValidUntil = sentAt + leaseMs; // the lease has begun after `sentAt`
+        await this.#confirm();
       } catch (error) {
-        if (!hasCode(error, "lease_held")) throw error;
+        this.#epoch = 0;
+        if (!hasCode(error, "lease_held", "fenced")) throw error;
       }
     }
     this.#scheduleRenewal();
   }
 
-  /** Renews after a quarter of the lease, which leaves time for retries. */
+  /**
+   * After a slow request, the lease can be nearly or wholly over. This renews it until half of it is certain to remain.
+   * It rejects with `fenced` if the lease has expired.
+   */
+  async #confirm() {
+    while (this.#leaseValidUntil - Date.now() < leaseMs / 2) await this.#extend(Infinity, leaseMs / 3);
+  }
+
+  /** Renews when a quarter of the lease has passed, which leaves time for retries. */
   #scheduleRenewal() {
-    this.#timer = setTimeout(() => this.#renew(), leaseMs / 4);
+    const dueAt = this.#leaseValidUntil - 0.75 * leaseMs;
+    this.#timer = setTimeout(() => this.#renew(), Math.max(0, dueAt - Date.now()));
     /** @type {any} */ (this.#timer).unref?.();
   }
 
   async #renew() {
-    const sentAt = Date.now();
-    const left = this.#leaseValidUntil - sentAt;
+    const left = this.#leaseValidUntil - Date.now();
     try {
-      await this.#nodes.json(this.#path, {
-        method: "PUT",
-        json: { leaseMs },
-        headers: this.#headers,
-        patienceMs: left,
-        attemptMs: Math.max(1, left / 3),
-      });
-      this.#leaseValidUntil = sentAt + leaseMs;
+      await this.#extend(left, Math.max(1, left / 3));
       if (this.#epoch !== 0) this.#scheduleRenewal();
     } catch (error) {
       this.#lost.abort(new RunlogError("fenced", "the lock was lost", { cause: error }));
     }
+  }
+
+  /**
+   * Asks the cluster for a whole lease from now on.
+   * @param {number} patienceMs the timeout of all attempts together
+   * @param {number} attemptMs the timeout of each one
+   */
+  async #extend(patienceMs, attemptMs) {
+    const sentAt = Date.now();
+    const headers = this.#headers;
+    await this.#nodes.json(this.#path, { method: "PUT", json: { leaseMs }, headers, patienceMs, attemptMs });
+    this.#leaseValidUntil = sentAt + leaseMs;
   }
 
   async #release() {
