@@ -47,8 +47,10 @@ class Settings:
     def for_copy(self) -> "Settings":
         """Returns the settings for another process. `holder`, the host's name in its leases, gets a random ending."""
         if not self.holder:
-            return replace(self)
-        return replace(self, holder=f"{self.holder[:_MAX_HOLDER_PREFIX]}-{uuid.uuid4().hex[:12]}")
+            return self
+        # A character that the cut divides is dropped.
+        prefix = self.holder.encode(errors="replace")[:_MAX_HOLDER_PREFIX].decode(errors="ignore")
+        return replace(self, holder=f"{prefix}-{uuid.uuid4().hex[:12]}")
 
 
 class Session:

@@ -1,5 +1,6 @@
 """A client from before a fork, a pickle or a snapshot shares nothing with the other copies."""
 
+import pickle
 import re
 import subprocess
 import sys
@@ -7,6 +8,7 @@ import textwrap
 
 import pytest
 
+import runlog
 from cluster import REPOSITORY
 from stage import Stage
 
@@ -110,6 +112,14 @@ def output_of(stage: Stage, how: str, holder: str = "") -> list[str]:
 async def test_workers_leave_the_run_and_the_connections_to_their_parent(stage: Stage, how: str, holder: str) -> None:
     steps = ["step True"] if how == "fork" else []
     assert output_of(stage, how, holder) == [*["append False", "record lease_held"] * 2, *steps, "completed"]
+
+
+@pytest.mark.parametrize("holder", ["h" * 256, "é" * 128, "h" + "🙂" * 63], ids=["ascii", "two bytes", "cut character"])
+def test_the_holder_of_a_copy_fits_in_an_id(holder: str) -> None:
+    copy = pickle.loads(pickle.dumps(runlog.Client("http://127.0.0.1:1", holder=holder)))
+    name = copy._first_session.settings.holder
+    assert len(name.encode()) <= 256
+    assert name.startswith(holder[:60])
 
 
 async def test_the_copies_of_a_snapshot_have_their_own_names(stage: Stage) -> None:
