@@ -152,3 +152,14 @@ func TestTrustWithoutCA(t *testing.T) {
 		t.Error(trust, err)
 	}
 }
+
+// TestGrowthFromZero: a curve can begin at 0, unless the writers would have no run or no bytes to append.
+func TestGrowthFromZero(t *testing.T) {
+	t.Parallel()
+	for of, valid := range map[string]bool{"runs": false, "size": false, "length": true, "readers": true, "leases": true} {
+		c := growthCmd{Of: of, Steps: []int{0, 1}, Writers: 1, Duration: time.Second}
+		if err := c.Validate(); (err == nil) != valid {
+			t.Errorf("%s: %v", of, err)
+		}
+	}
+}

@@ -42,6 +42,9 @@ func (c *growthCmd) Validate() error {
 		if n < 0 || i > 0 && n <= c.Steps[i-1] {
 			return errors.New("--steps must grow")
 		}
+		if n == 0 && c.Of == "runs" {
+			return notPositiveError("steps")
+		}
 		if err := checkSize("steps", n); err != nil && c.Of == "size" {
 			return err
 		}
@@ -288,10 +291,8 @@ func (g *growth) follow(ctx context.Context, n int) error {
 	if g.followers, err = load.Follow(ctx, g.leader, eventsPath(run), n); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the readers are too slow"))
-	defer cancel()
 	// The run begins with two events. Wait until each reader has got both.
-	if err := g.followers.Await(limited, int64(2*n)); err != nil {
+	if err := awaitReaders(ctx, g.followers, 2*n); err != nil {
 		return err
 	}
 	return g.repeat(ctx, readEvery, load.Request("POST", g.leader, eventsPath(run), jsonHeader, benchDelta(eventBytes)))

@@ -121,10 +121,8 @@ func (c *readersCmd) appendWithReaders(ctx context.Context, cl *client.Client, a
 		return 0, 0, err
 	}
 	defer f.Close()
-	limited, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the readers are too slow"))
-	defer cancel()
 	const begun = 2 // events of beginRun
-	if err := f.Await(limited, int64(begun*readers)); err != nil {
+	if err := awaitReaders(ctx, f, begun*readers); err != nil {
 		return 0, 0, err
 	}
 	if beside == nil {
@@ -141,11 +139,19 @@ func (c *readersCmd) appendWithReaders(ctx context.Context, cl *client.Client, a
 	if err = errors.Join(err, w.err); err != nil {
 		return 0, 0, err
 	}
-	if err := f.Await(limited, int64((begun+w.events)*readers)); err != nil {
+	if err := awaitReaders(ctx, f, (begun+w.events)*readers); err != nil {
 		return 0, 0, err
 	}
 	after, err := nodeCPU(ctx, addr)
 	return after - before, int64(w.events * readers), err
+}
+
+// awaitReaders waits until the readers have got that many events in total. Each wait has its own timeout, because a
+// measurement between two of them can take any time.
+func awaitReaders(ctx context.Context, f *load.Followers, events int) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, setupTimeout, errors.New("the readers are too slow"))
+	defer cancel()
+	return f.Await(ctx, int64(events))
 }
 
 // writeResult is the result of [readersCmd.write].
