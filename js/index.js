@@ -2,7 +2,7 @@
 // records the steps or the events of an agent, serves queued runs, and takes over runs whose host has died.
 import { agentOf, defineAgent, isDeclared } from "./src/client/typed-agent.js";
 import { PageClient } from "./src/client/frontend-client.js";
-import { readRunHistory } from "./src/cluster/agent-conversation-reads.js";
+import { readRunHistory } from "./src/cluster/run-history-reads.js";
 import { RunlogError } from "./src/errors.js";
 import { Claims } from "./src/lease/claims.js";
 import { avoidSilentNodes, endsInTime } from "./src/lease/drain-deadline.js";

@@ -4,12 +4,12 @@
 // Three forms of a conversation occur here: `branch` has the AG-UI messages of the log, `logged` has the same as UI
 // messages of the AI SDK, and `wanted` has the UI messages after the frontend's edits. A branch point is the option of
 // `ask` that says where the new run attaches: after a parent run, or at the start of the thread.
-import { branchPointFor } from "../cluster/branch-search.js";
+import { branchPointFor } from "../cluster/branch-point.js";
 import { fromUIMessage, resultOf } from "./from-ui-messages.js";
 import { markOf, marked } from "./event-metadata.js";
 import { sourcedMessages } from "./to-ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
-/** @import { BranchPoint } from "../cluster/branch-search.js" */
+/** @import { BranchPoint } from "../cluster/branch-point.js" */
 
 /** Turns a branch of a thread into the conversation that a frontend wants. */
 export class BranchRewrite {

@@ -7,7 +7,7 @@
 //   an edited u1                          a run with the new u1 begins a branch
 //   an edit of u2, which is still queued  the queued run is cancelled, and another one gets the edit
 import { cancelRunsBeforeEdit, cancellingResume, cancelReplacedInQueue } from "../client/replaced-run-cancels.js";
-import { branchPointAfter } from "../cluster/branch-search.js";
+import { branchPointAfter } from "../cluster/branch-point.js";
 import { claimsLevel } from "../cluster/levels.js";
 import { planFor, threadOf } from "./chat-request-plan.js";
 import { ask, cancel } from "./chat-runs.js";

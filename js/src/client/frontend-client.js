@@ -1,10 +1,9 @@
-// The client for frontends, which the client for hosts (index.js) extends. Its methods check their options and the
-// level of the cluster, translate ids for the tenant, and send the request.
+// The client for frontends, which the client for hosts (index.js) extends. Most methods have the same four parts:
 //
-// - The level is the version of the cluster's features. `_level.need` rejects if the cluster is too old for a feature.
-// - A tenant's ids have a prefix in the cluster. `inCluster` adds it. `inProgram` removes it from an id, and `received`
-//   from the ids in a response.
-// - `checkName` accepts undefined. So `?? null` makes a name required.
+//   checkName("the run", runId ?? null)     Check the arguments. undefined would pass, so `?? null` requires a name.
+//   await this._level.need(level, "retry")  Reject if the cluster is too old: its level is the version of its features.
+//   this._tenant.inCluster(runId)           Add the tenant's prefix to an id, and send the request.
+//   this._tenant.received(response)         Remove the prefix from the ids of the response (`inProgram`: from one id).
 import { checkFixed } from "../cluster/credential-checks.js";
 import { changes, sync } from "../cluster/change-feed.js";
 import { connectBranch, connectThread } from "../cluster/thread-connect.js";
@@ -44,7 +43,7 @@ import { resultOf } from "./run-result.js";
 import { submit } from "./submit.js";
 /** @import { AskOptions, Client, Hit, AgentOrName, Options, ScheduleOptions } from "../types.js" */
 
-/** The client of a web page. It creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
+/** Creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
 export class PageClient {
   #keepWaiting;
   /**
@@ -70,12 +69,12 @@ export class PageClient {
 
   /**
    * @param {object} input
-   * @param {AskOptions<AgentOrName>} [given]
+   * @param {AskOptions<AgentOrName>} [rawOptions]
    */
-  async ask(input, given = {}) {
-    if (typeof given === "string")
-      throw optionError("the second argument of ask", "an object with options such as agent", given);
-    const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", given);
+  async ask(input, rawOptions = {}) {
+    if (typeof rawOptions === "string")
+      throw optionError("the second argument of ask", "an object with options such as agent", rawOptions);
+    const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", rawOptions);
     return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
@@ -83,11 +82,11 @@ export class PageClient {
   async retry(failedRunId, options) {
     if (typeof options === "boolean")
       throw optionError("the second argument of retry", "an object such as { force: true }", options);
-    const { force: given, from, retryKept: keptGiven, signal } = checkOptions("retry", options);
+    const { force: rawForce, from, retryKept: rawRetryKept, signal } = checkOptions("retry", options);
     checkName("the run of retry", failedRunId ?? null);
     checkName("from", from);
-    const force = flagOf("force", given);
-    const retryKept = flagOf("retryKept", keptGiven) || undefined;
+    const force = flagOf("force", rawForce);
+    const retryKept = flagOf("retryKept", rawRetryKept) || undefined;
     if (retryKept) await this._level.need(cancelCausesLevel, "the option retryKept", signal);
     if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
     if (force) await this._level.need(endingsLevel, "the option force", signal);
@@ -246,9 +245,9 @@ export class PageClient {
   /** @type {Client["threads"]} */
   async *threads(options) {
     const { children, ...filter } = checkOptions("threads", options);
-    const hasChildren = flagOf("children", children ?? true);
-    if (!hasChildren) await this._level.need(idleRunsLevel, "a list without children", filter.signal);
-    yield* list(this.#client, "threads", filter, hasChildren ? {} : { children: "none" });
+    const includesChildren = flagOf("children", children ?? true);
+    if (!includesChildren) await this._level.need(idleRunsLevel, "a list without children", filter.signal);
+    yield* list(this.#client, "threads", filter, includesChildren ? {} : { children: "none" });
   }
 
   /** @type {Client["runs"]} */
@@ -298,11 +297,12 @@ export class PageClient {
   async deleteThread(threadId, options) {
     const { cancel, children, signal } = checkOptions("deleteThread", options);
     checkName("the thread of deleteThread", threadId ?? null);
-    const chosen = Object.entries({ cancel, children })
+    const setFlags = Object.entries({ cancel, children })
       .filter(([name, value]) => flagOf(name, value))
       .map(([name]) => name);
-    if (chosen.length > 0) await this._level.need(lifetimesLevel, `the option ${chosen[0]} of deleteThread`, signal);
-    const query = chosen.map((name) => `${name}=true`).join("&");
+    if (setFlags.length > 0)
+      await this._level.need(lifetimesLevel, `the option ${setFlags[0]} of deleteThread`, signal);
+    const query = setFlags.map((name) => `${name}=true`).join("&");
     const path = threadPath(this._tenant.inCluster(threadId), query && `?${query}`);
     await this._nodes.json(path, { method: "DELETE", signal });
   }

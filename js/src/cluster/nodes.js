@@ -1,9 +1,12 @@
 // The transport of the package. All requests go through `Nodes.send`, which adds the credential, fails over between the
 // nodes, and retries with backoff.
 //
-// A request consists of attempts, and each `Attempt` goes to one address. A poll is a request on which the node may be
-// silent for long. A proxy in front of the nodes can respond itself, for example with an error page. That is a "proxy
-// response", and reading one throws a ForeignAnswer.
+// For example, a client has the addresses A, B and C, and A dies. The first *attempt* of a request fails at A. The
+// request is retried at B, and later requests begin there. A long poll at A would notice the failure only late, so it
+// is aborted and retried, too.
+//
+// A proxy in front of the nodes can respond itself, for example with an error page. Reading such a *proxy response*
+// throws a ForeignAnswer.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { ForeignAnswer, jsonOf, problemOf } from "./proxy-responses.js";
@@ -44,12 +47,9 @@ import { buildRequest, addPathHeader, addClientLevel } from "./request-headers.j
  */
 
 /** Aborts an attempt at a silent address, so that its request moves to another node. */
-const movedError = new Error("another request has got no response");
+const silentNodeError = new Error("another request has got no response");
 
-/**
- * Sends requests to the nodes of a cluster, one node after another, until one responds. A request may reach the cluster
- * several times, so callers send only idempotent requests.
- */
+/** A request may reach the cluster several times, so callers send only idempotent requests. */
 export class Nodes {
   #urls;
   /** The index of the address that gets the next request. */
@@ -78,12 +78,12 @@ export class Nodes {
    * @param {string | readonly string[]} urls
    * @param {Pick<import("../../index.js").Options, "fetch" | "headers" | "access" | "onRetry">} options
    */
-  constructor(urls, { fetch: given, headers, access, onRetry } = {}) {
-    const fetch = given ?? globalThis.fetch;
+  constructor(urls, { fetch: customFetch, headers, access, onRetry } = {}) {
+    const fetch = customFetch ?? globalThis.fetch;
     this.#urls = (typeof urls === "string" ? [urls] : [...(urls ?? [])]).map(baseOf);
     if (this.#urls.length === 0) throw new TypeError("runlog: give the address of at least one node");
     this.#fetch = (...request) => fetch(...request); // browsers want to be called without `this`
-    if (!given && isUnwrappedNodeFetch(fetch)) this.#nodeHttp = this.#urls.map((url) => new NodeHttp(url));
+    if (!customFetch && isUnwrappedNodeFetch(fetch)) this.#nodeHttp = this.#urls.map((url) => new NodeHttp(url));
     this.#headers = headers;
     this.#access = access;
     this.#onRetry = onRetry;
@@ -126,15 +126,16 @@ export class Nodes {
     // Short requests need a slot, which limits how many of them a client sends at once.
     const slots = this.#requestSlots.slotsFor(path, init);
     const retries = new RetryPolicy(path, init, this.#urls.length);
-    // `findRejection` returns an error if a proxy will never pass this request on, for example because it is too large.
-    const findRejection = this.#proxyRejections.watch(init, this.#urls.length);
+    // This function returns an error if a proxy will never pass the request on, for example because it is too large.
+    const findProxyRejection = this.#proxyRejections.watch(init, this.#urls.length);
     let { isUnknown = false } = init;
     let hasRenewedCredential = false;
     for (;;) {
+      // Make one attempt. It returns the result, or sets `failure`.
       signal?.throwIfAborted();
       if (slots && !slots.take()) retries.deadline = await slots.wait(retries.deadline, signal);
-      const at = this.#currentIndex;
-      const attempt = new Attempt(signal, retries.timeoutMs, at, polls);
+      const nodeIndex = this.#currentIndex;
+      const attempt = new Attempt(signal, retries.timeoutMs, nodeIndex, polls);
       this.#attempts.add(attempt);
       const credential = this.#getCredential();
       let failure;
@@ -143,7 +144,7 @@ export class Nodes {
       try {
         const clientHeaders = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
         const request = buildRequest(path, init, clientHeaders, await credential);
-        const response = await this.#exchange(at, path, request, attempt, web);
+        const response = await this.#exchange(nodeIndex, path, request, attempt, web);
         retryAfterMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
           const result = await use(response, attempt);
@@ -156,20 +157,21 @@ export class Nodes {
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof RunlogError) throw error;
-        failure = unreachable(this.#urls[at], error);
+        failure = unreachable(this.#urls[nodeIndex], error);
         isProxyResponse = error instanceof ForeignAnswer;
         // If the node seems dead, abort the polls at its address, which would notice that only late. A single address
         // can be a proxy, whose polls may be at other nodes. So there only a timeout aborts them.
         const isTimeout = failure.status === 504 || attempt.late; // `late`: no response has begun in time
-        const isConnectionFailure = !isProxyResponse && error !== movedError;
-        if (isTimeout || (isConnectionFailure && this.#urls.length > 1)) this.#abortAttempts(at, ({ polls }) => polls);
+        const isConnectionFailure = !isProxyResponse && error !== silentNodeError;
+        if (isTimeout || (isConnectionFailure && this.#urls.length > 1))
+          this.#abortAttempts(nodeIndex, ({ polls }) => polls);
       } finally {
         this.#attempts.delete(attempt);
         attempt.answered(); // stops its timeout
         slots?.release(failure);
       }
 
-      // A credential from a function may have expired.
+      // Decide whether to retry. A credential from a function may have expired, so it is renewed once.
       if (failure.status === 401 && typeof this.#access === "function" && !hasRenewedCredential) {
         hasRenewedCredential = true;
         this.#forgetCredential(credential);
@@ -177,10 +179,11 @@ export class Nodes {
       }
       if (!retries.allows(failure)) throw failure;
       isUnknown ||= hasUnknownOutcome(failure);
-      const rejection = findRejection(failure, isProxyResponse);
+      const rejection = findProxyRejection(failure, isProxyResponse);
       if (rejection) return resolveRejection(rejection, isUnknown, lookUp);
 
-      this.next(at);
+      // Move to the next node, and pause. `retries.next` throws if the time is over.
+      this.next(nodeIndex);
       const pauseMs = retries.next(failure, attempt.late, retryAfterMs);
       this.#onRetry?.(failure);
       if (once) throw failure;
@@ -196,7 +199,7 @@ export class Nodes {
    * @param {AbortSignal} [signal]
    */
   async probe(ms, signal) {
-    const at = this.#currentIndex;
+    const nodeIndex = this.#currentIndex;
     const isSilent = () =>
       this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true }).then(
         () => false,
@@ -205,23 +208,23 @@ export class Nodes {
       );
     const probeCount = this.#urls.length > 1 ? 1 : 3;
     const silences = await Promise.all(Array.from({ length: probeCount }, isSilent));
-    if (silences.includes(true)) this.#abortAttempts(at, () => true);
+    if (silences.includes(true)) this.#abortAttempts(nodeIndex, () => true);
     return !silences.includes(false);
   }
 
   /**
    * Sends a request to one node, and follows the redirects that leave it unchanged.
-   * @param {number} at the index of its address
+   * @param {number} nodeIndex the index of its address
    * @param {string} path
    * @param {import("./nodejs-http.js").Request} request
    * @param {Attempt} attempt
    * @param {boolean | undefined} web
    * @returns {Promise<HttpResponse>}
    */
-  async #exchange(at, path, request, attempt, web) {
+  async #exchange(nodeIndex, path, request, attempt, web) {
     attempt.throwIfAborted();
     const { method, headers, body } = request;
-    const base = this.#urls[at];
+    const base = this.#urls[nodeIndex];
     // Some proxies decode a "/" inside an id, so a header repeats such a path.
     if (path.includes("%2F")) addPathHeader(headers, base, path);
     path = addClientLevel(headers, base, path);
@@ -240,7 +243,7 @@ export class Nodes {
       });
     /** @type {HttpResponse & { type?: string }} */
     const response = await (this.#nodeHttp && this.canUpload && !web
-      ? this.#nodeHttp[at].send(path, request, attempt)
+      ? this.#nodeHttp[nodeIndex].send(path, request, attempt)
       : fetch(base + path, "manual"));
     if (response.ok) return response;
     if (response.type !== "opaqueredirect") return followRedirects(response, base + path, request, fetch);
@@ -270,16 +273,17 @@ export class Nodes {
   /**
    * Aborts some attempts at an address that does not respond, so that they are retried. Even behind the address of a
    * proxy, a retry can reach another node.
-   * @param {number} at
+   * @param {number} nodeIndex
    * @param {(attempt: Attempt) => boolean | undefined} shouldAbort
    */
-  #abortAttempts(at, shouldAbort) {
-    for (const attempt of this.#attempts) if (attempt.at === at && shouldAbort(attempt)) attempt.abort(movedError);
+  #abortAttempts(nodeIndex, shouldAbort) {
+    for (const attempt of this.#attempts)
+      if (attempt.at === nodeIndex && shouldAbort(attempt)) attempt.abort(silentNodeError);
   }
 
   /** Makes the following requests go to another node, unless they have left this one already. */
-  next(at = this.#currentIndex) {
-    if (this.#currentIndex === at) this.#currentIndex = (at + 1) % this.#urls.length;
+  next(nodeIndex = this.#currentIndex) {
+    if (this.#currentIndex === nodeIndex) this.#currentIndex = (nodeIndex + 1) % this.#urls.length;
   }
 }
 

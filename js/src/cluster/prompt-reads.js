@@ -9,17 +9,28 @@ import { threadPath } from "./api-paths.js";
 /** @import { HeldRun, Json, Nodes } from "../types.js" */
 
 /**
- * The query of a prompt. With `resultsHead` and `resultsAt`, tool calls get only the results that the run
- * `resultsHead` has before the offset `resultsAt`. `leftOut` names the attachments that a placeholder replaces. With
- * `allFiles: false`, the prompt has only the kinds of files that OpenAI's Chat Completions takes.
- * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?:
- *   string, allFiles?: boolean }} PromptQuery
- * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt `omitted` counts the
- *   messages that did not fit. `pictures` has the ids of AG-UI's activity messages whose images the prompt has in a
- *   user message
+ * @typedef {Object} PromptQuery
+ * @property {string} format the provider's API
+ * @property {number} maxChars
+ * @property {string} [model] makes the node also read the step records of earlier runs, which needs more permissions
+ * @property {string} [resultsHead] tool calls get only the results that this run has before the offset `resultsAt`
+ * @property {number} [resultsAt]
+ * @property {string} [leftOut] names the attachments that a placeholder replaces
+ * @property {boolean} [allFiles] if false, the prompt has only the kinds of files that OpenAI's Chat Completions takes
  */
 
-/** An old node lacks the route. After this many such responses, the search for a newer node ends. */
+/**
+ * @typedef {Object} Prompt
+ * @property {Json[]} messages
+ * @property {string} [system]
+ * @property {number} omitted how many messages did not fit
+ * @property {string[]} pictures the ids of AG-UI's activity messages whose images the prompt has in a user message
+ */
+
+/**
+ * An old node lacks the route, and responds with `not_found`. After this many such responses, the search for a newer
+ * node ends.
+ */
 const maxOldNodes = 8;
 
 export const mayNotReadStepsWarning =
@@ -34,26 +45,11 @@ export const mayNotReadStepsWarning =
  * @returns {Promise<Prompt>}
  */
 export async function readPrompt(nodes, heldRun, query, conversation) {
-  // `head` is the last run of the branch. If the agent has read a summarized conversation, `view` has the run and the
-  // offset of that read, and the prompt must end at the same point.
-  const { runId: head = firstRunOf(heldRun), ...view } = heldRun.view ?? {};
-  const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
-  const queryString = Object.entries(parameters)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
-    .join("&");
-  const path = threadPath(heldRun.threadId, `/prompt?${queryString}`);
-  let oldNodes = 0;
-  const repeat = (/** @type {RunlogError} */ failure) => {
-    if (isTransient(failure)) return true;
-    if (failure.code !== "not_found") return false;
-    oldNodes++;
-    return oldNodes < maxOldNodes;
-  };
+  const path = promptPath(heldRun, query);
   try {
     const cache = conversationCacheOf(nodes).of(heldRun.threadId);
     const supplyAttachments = (/** @type {unknown} */ response) => addAttachmentsFrom(cache, conversation, response);
-    const init = { signal: heldRun.signal, patienceMs: Infinity, repeat };
+    const init = { signal: heldRun.signal, patienceMs: Infinity, repeat: newRetryRule() };
     // The cache completes the response with the messages of the last "prompt" that it has read, and with attachments.
     return await cache.read(path, init, "prompt", conversation && supplyAttachments);
   } catch (error) {
@@ -62,8 +58,34 @@ export async function readPrompt(nodes, heldRun, query, conversation) {
         cause: error,
       });
     if (!hasCode(error, "forbidden") || !query.model) throw error;
-    // With `model`, the node also reads step records, which needs more permissions.
     warnOnce(mayNotReadStepsWarning);
     return readPrompt(nodes, heldRun, { ...query, model: undefined }, conversation);
   }
+}
+
+/**
+ * @param {HeldRun} heldRun
+ * @param {PromptQuery} query
+ */
+function promptPath(heldRun, query) {
+  // `head` is the last run of the branch. If the agent has read a summarized conversation, `view` has the run and the
+  // offset of that read, and the prompt must end at the same point.
+  const { runId: head = firstRunOf(heldRun), ...view } = heldRun.view ?? {};
+  const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
+  const queryString = Object.entries(parameters)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+    .join("&");
+  return threadPath(heldRun.threadId, `/prompt?${queryString}`);
+}
+
+/** Returns a function that says which failures of one request are retried. Each retry goes to the next node. */
+function newRetryRule() {
+  let oldNodes = 0;
+  return (/** @type {RunlogError} */ failure) => {
+    if (isTransient(failure)) return true;
+    if (failure.code !== "not_found") return false;
+    oldNodes++;
+    return oldNodes < maxOldNodes;
+  };
 }

@@ -1,32 +1,27 @@
-// Reads the state of a thread, and the history of a branch. A branch is a run and the runs before it, and its history
-// has their messages and interrupts. All ids are those of the cluster.
+// Reads the state of a thread, and the messages and interrupts of one of its branches.
 //
-// A run that is not executed is either still *queued*, or *skipped*: it has ended before its turn, for example because
-// it was cancelled, or because the inbox of an open run has taken its messages.
-import { asSent } from "../conversation/tool-call-ids.js";
+// For example, a thread has the runs r1, r2 and r3. r2 is still working on its reply, and r3 waits behind it.
+// `readThread` returns r2 as the newest run, and r3 in the queue. `readBranch` returns the messages of r1 and r2.
 import { hasCode } from "../errors.js";
+import { interruptsOf, interruptsOfPage } from "./branch-interrupts.js";
 import { conversationCacheOf } from "./conversation-cache.js";
 import { isTransient } from "./request-failures.js";
 import { runPath, threadPath } from "./api-paths.js";
 /** @import { History, Init, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
- * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has only the newest run that is
- *   neither queued nor skipped
+ * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has at most one run: the newest that
+ *   is neither queued nor skipped. `hasNewerRuns` says that queued or skipped ones follow it
  * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with
- *   the oldest run
- * @typedef {{ turns: number, before?: string, from?: string }} Page some turns of a branch
+ *   the oldest run. If a page has older messages before it, `nextCursor` marks its start, and `messagesOmitted` counts
+ *   them
+ * @typedef {{ turns: number, before?: string, from?: string }} Page the last `turns` of a branch, or the last ones
+ *   `before` a cursor, or all turns `from` a cursor on
  * @typedef {{ runId: string, at: number }} Position in the log of a run
  */
 
 /**
- * Whether a node is too old to know `scope=branch`.
- * @param {unknown} error
- */
-const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
-
-/**
- * Returns the newest run, the queue and the interrupts of a thread. Queued and skipped runs do not count as the newest.
+ * Returns the newest run, the queue and the interrupts of a thread.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Init} [init]
@@ -37,13 +32,11 @@ export async function readThread(nodes, threadId, init) {
     conversationCacheOf(nodes)
       .of(threadId)
       .read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
-  // Usually the newest run is the one that is wanted. If it is queued or skipped, page back to one that has started.
+  // The list of runs begins with the newest. Usually that one is enough.
   const thread = await read("limit=1");
   let page = thread;
   for (;;) {
-    // A run that waits for "thread" is queued.
-    const started = page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread");
-    const run = started ?? thread.activeRun;
+    const run = page.runs.find((/** @type {RunInfo} */ run) => !isQueuedOrSkipped(run)) ?? thread.activeRun;
     if (run || !page.nextCursor)
       return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
     page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`);
@@ -51,15 +44,11 @@ export async function readThread(nodes, threadId, init) {
 }
 
 /**
- * @param {string} runId
- * @param {Record<string, string | number | boolean | undefined>} query
+ * Such a run is part of no branch. A skipped run has ended before its turn, for example because it was cancelled, or
+ * because the inbox of an open run has taken its messages.
+ * @param {Pick<RunInfo, "skipped" | "wait">} run
  */
-export function branchPath(runId, query) {
-  const given = Object.entries(query).map(([name, value]) =>
-    value === undefined ? "" : `&${name}=${encodeURIComponent(value)}`,
-  );
-  return runPath(runId, `/transcript?scope=branch&consistency=linearizable${given.join("")}`);
-}
+export const isQueuedOrSkipped = (run) => run.skipped || run.wait?.for === "thread";
 
 /**
  * Returns the branch of a run, by default of the newest one.
@@ -73,54 +62,38 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
   const path = branchPath(runId, { at, summarized, ...page });
   const cache = conversationCacheOf(nodes).of(thread.threadId);
-  // In each turn, one client can read the whole branch, its summarized ("short") form and a page. So each of the three
-  // has its own entry in the cache.
-  const unpagedScope = summarized ? "short" : "branch";
-  const scope = page ? "page" : unpagedScope;
+  // In each turn, one client can read a page, the summarized branch and the whole one. The cache keeps them apart.
+  const unpagedEntry = summarized ? "short" : "branch";
   const { messages, runIds, nextCursor, messagesOmitted } = await cache.read(
     path,
-    // During an upgrade, an old node can reject the query. The retry goes to the next node.
-    { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) },
-    scope,
+    { ...init, repeat: (failure) => isTransient(failure) || isFromOldNode(failure) },
+    page ? "page" : unpagedEntry,
   );
   // With `at`, the history stops inside the last run. A run raises its interrupts at its end, so leave those out.
   const interrupts = interruptsOf(thread, at === undefined ? runIds : runIds.slice(0, -1));
+  const isPartial = nextCursor || page?.before;
   return {
     messages,
     runIds,
     nextCursor,
     messagesOmitted,
-    // With older messages before it (`nextCursor`) or newer ones after it (`before`), this is only a part of the
-    // branch.
-    interrupts: nextCursor || page?.before ? interruptsOfPage(interrupts, messages, !page?.before) : interrupts,
+    interrupts: isPartial ? interruptsOfPage(interrupts, messages, !page?.before) : interrupts,
   };
 }
 
 /**
- * Returns the interrupts that some runs have raised.
- * @param {Thread} thread
- * @param {string[]} runIds
+ * @param {string} runId
+ * @param {Record<string, string | number | boolean | undefined>} query
  */
-export function interruptsOf({ interrupts }, runIds) {
-  const interruptedRuns = new Set(runIds);
-  return interrupts.filter(({ runId }) => interruptedRuns.has(runId));
+export function branchPath(runId, query) {
+  const parameters = Object.entries(query).map(([name, value]) =>
+    value === undefined ? "" : `&${name}=${encodeURIComponent(value)}`,
+  );
+  return runPath(runId, `/transcript?scope=branch&consistency=linearizable${parameters.join("")}`);
 }
 
 /**
- * Returns the interrupts that belong to a page of messages. It leaves out those about the calls of other pages, because
- * models reuse ids. The newest page also gets all open interrupts.
- * @param {History["interrupts"]} interrupts
- * @param {History["messages"]} messages
- * @param {boolean} isNewest
+ * During an upgrade, an old node can reject `scope=branch`. The retry then goes to the next node.
+ * @param {unknown} error
  */
-export function interruptsOfPage(interrupts, messages, isNewest) {
-  const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
-  // If a model reuses the id of a tool call, a transcript adds a suffix to it. Suppose only another branch has used the
-  // id before. The interrupt then has the id with a suffix, but the page has it without one. So the newest page also
-  // tries the id without its suffix (`asSent`).
-  const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id)));
-  return interrupts.filter(
-    ({ interrupt, status }) =>
-      !interrupt?.toolCallId || has(interrupt.toolCallId) || (isNewest && ["pending", "expired"].includes(status)),
-  );
-}
+const isFromOldNode = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";

@@ -1,17 +1,17 @@
 // Many frontends post their whole list of messages with each request. This module compares such a list with the thread,
 // and plans the next run: is it a new message, an edit, a regenerated reply, a tool result or a retry?
 //
-// `submit` and the adapter of the AI SDK both follow these rules. The module reads and writes nothing:
-// client/posted-messages-plan-reads.js does that. All ids are those of the cluster.
+// For example, the log has u1 a1 u2 a2. The user edits u2, and the frontend posts u1 a1 u3:
 //
-// The "end" of a list is its last turn before the messages that the user is sending now. The new run continues there.
+//   the list   earlier: u1 a1   sending: u3   Its *end* is the last turn of `earlier`.
+//   the plan   before: u1 a1    added: u3     replaces: true
 //
-// `planOf` combines three decisions: which logged messages stay (`cutOf`), which tool results may be sent
-// (`maySendResult`), and which queued runs are replaced (`planQueue`).
+// `submit` and the adapter of the AI SDK both follow these rules. The module does no I/O.
 import { hasMessage } from "./turns.js";
 import { queuedIn, planQueue } from "./posted-queue-edits.js";
 import { cutOf } from "./posted-edit-detection.js";
-import { maySendResult, runWithResult } from "./posted-result-rules.js";
+import { maySendResult } from "./posted-result-rules.js";
+import { runWithResult } from "./posted-result-duplicates.js";
 /** @import { Branch, Json, Thread } from "../types.js" */
 
 /**
@@ -50,9 +50,8 @@ import { maySendResult, runWithResult } from "./posted-result-rules.js";
  * @property {Thread} thread
  * @property {V} newest the branch of the thread's newest run
  * @property {V} [shown] the branch that this frontend has loaded
- * @property {V} [followed] the branch that has the end of the list, if it had to be searched for
- * @property {Json[]} [edited] the logged messages after the app's own changes: those that it has made with the SDK's
- *   `setMessages`, or the messages that it has added from its database
+ * @property {V} [followed] the branch that has the end of the list, if it was searched for and found
+ * @property {Json[]} [edited] the logged messages after the app's own changes, for example with `setMessages`
  * @property {boolean} [isDeleted] whether the thread is empty because it was deleted. It then imports no `oldChat`
  * @property {Json[]} [calls] the tool history of the branch
  */
@@ -93,7 +92,7 @@ export function planOf(list, state, rules) {
   const before = kept.filter((message) => !isStillQueued(message));
   const added = list.sending.filter((message) => !isStillQueued(message) && !hasMessage(before, message.id));
 
-  // A tool result is sent only if the reply with its call (`caller`) stays, and if that call is the frontend's.
+  // A tool result is sent only if the reply with its call (`caller`) stays, and if the frontend may run that tool.
   const results = list
     .resultsFor(parent)
     .filter(({ caller, result }) => before.includes(caller) && maySendResult(result, parent, state, rules))
@@ -110,9 +109,9 @@ export function planOf(list, state, rules) {
     // The newest branch loses turns if the run continues another branch, or if one of its messages does not stay.
     replaces: parent !== newest || newest.logged.some((message, i) => message !== before[i]),
     dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
-    // The list repeats a run if another tab has sent its tool result, or if its last message is queued unchanged.
-    // In the second case, `planQueue` overrides `repeats`. It always adds `unqueued`.
+    // Another tab may have sent the same tool result.
     repeats: results.length === 0 ? runWithResult(list, state) : undefined,
+    // This sets `unqueued`. It also sets `repeats` if the last message is in the queue unchanged.
     ...planQueue(list, state),
   };
 }

@@ -1,36 +1,50 @@
-// The step record of a model call lists the attachments of its prompt by name (see prompt-attachment-hashes.js). This
-// file matches those names with the files of the conversation, to tell which call has sent which file.
+// Tells which model call of a run has sent which file of the conversation. The step record of a call lists the
+// attachments of its prompt by name, which is a hash of the content.
+//
+// A library can download or convert a file, which changes that hash. For example, the conversation has the files a, b
+// and c, and a record lists a, x and c. No file has the name x, and no record lists b. So b was sent as x.
 import { maxNames } from "./prompt-attachment-hashes.js";
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { File } from "./rejected-attachment-detection.js" */
+/** @import { AttachmentState } from "./attachment-state.js" */
 
 /**
- * Returns a function that tells whether the prompt of a call had an attachment. Records list attachments by name, which
- * is a hash of the content. A library can download or convert a file, which changes that hash. So the names that match
- * no file are paired, from the end, with the files that no record names.
+ * Returns a function that tells whether the prompt of a call had a file.
  * @param {Call[]} calls
- * @param {File[]} files
+ * @param {AttachmentState[]} files
+ * @returns {(call: Call, file: AttachmentState) => boolean}
  */
 export function matcherOf(calls, files) {
   const lists = calls.map(({ names = [] }) => names);
-  const named = new Set(lists.flat());
-  // The prompts of a run repeat the conversation, so the longest list of names is the most complete one.
-  const longest = lists.reduce((best, list) => (list.length > best.length ? list : best), []);
-  const namesWithoutFile = longest.filter((name) => !files.some((file) => file.name === name));
-  /**
-   * The name under which each file was sent.
-   * @type {Map<File, string | undefined>}
-   */
-  const sentNames = new Map();
-  for (const file of files.toReversed()) sentNames.set(file, named.has(file.name) ? file.name : namesWithoutFile.pop());
+  const runListsNothing = lists.every((list) => list.length === 0);
+  const sentNames = sentNamesOf(files, lists);
 
-  return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) => {
-    // The call's record has no list of names. A failed call then counts for every file. So does a call with a reply, if
-    // no record has names, as in earlier versions. If some have, this call came before the first attachment.
-    if (!names) return !isAnswered || named.size === 0;
+  return ({ names, isAnswered: hasReply }, file) => {
+    if (!names) {
+      // Without a list, a failed call counts for every file.
+      if (!hasReply) return true;
+      // If other records have lists, this call came before the first attachment. Earlier versions wrote no lists at
+      // all.
+      return runListsNothing;
+    }
     const sentName = sentNames.get(file);
-    // A file without a name is in no list. But a list has only the last `maxNames` attachments. So if this one is full,
-    // the call can have sent the file.
-    return sentName ? names.includes(sentName) : names.length >= maxNames;
+    if (sentName) return names.includes(sentName);
+    // No record lists the file. But a list has only the last `maxNames` attachments, so a full one may have dropped it.
+    return names.length >= maxNames;
   };
+}
+
+/**
+ * Returns the name under which each file was sent. Unknown names are paired with unlisted files, from the end.
+ * @param {AttachmentState[]} files
+ * @param {string[][]} lists the names in each record
+ */
+function sentNamesOf(files, lists) {
+  const listed = new Set(lists.flat());
+  // The prompts of a run repeat the conversation, so the longest list is the most complete one.
+  const longest = lists.reduce((best, list) => (list.length > best.length ? list : best), []);
+  const unknownNames = longest.filter((name) => !files.some((file) => file.name === name));
+  /** @type {Map<AttachmentState, string | undefined>} */
+  const sentNames = new Map();
+  for (const file of files.toReversed()) sentNames.set(file, listed.has(file.name) ? file.name : unknownNames.pop());
+  return sentNames;
 }

@@ -1,16 +1,22 @@
 // After a takeover, an agent that returns events sends its run again from the first event. This module aligns that
 // replay with the log: it skips the events that are stored, finds the new ones, and throws if the two differ.
 //
-// The two sides, the log and the replay, need not be identical. There are three kinds of event:
-// - A *delta* is a piece of a *text*, which is the content of one message or the arguments of one tool call. The replay
-//   may divide a text differently ("Hel", "lo" matches "Hello"), and may interleave different texts differently.
-// - A *notice* is a CUSTOM or RAW event. It may be missing on either side.
+// For each event that the replay has `sent`, it reads `stored` events until it has one to compare with. At the end of
+// the log, the event is *missing*, and must be appended. For example, the log has START, "Hel" and "lo w":
+//
+//   sent       read from the log   still unmatched   missing
+//   START      START
+//   "Hello"    "Hel", "lo w"       " w"
+//   " world"                                         "orld"
+//   END                                              END
+//
+// There are three kinds of event:
+// - A *delta* is a piece of a text: of a message, or of the arguments of a tool call. The replay may divide and
+//   interleave texts differently.
+// - A *notice* is a CUSTOM or RAW event. Either side may lack it.
 // - All other events are *strict*: both sides must have them in the same order.
 //
-// Strict events and deltas are *required*: if the log has one, the replay must send it.
-//
-// AG-UI's *_CHUNK events have no START and END. The first chunk of a text opens a *stream*, later chunks may omit its
-// id, and most other events close it. So each side tracks its open streams (`ChunkStreams`), to know a chunk's text.
+// Stored deltas and strict events are *required*: the replay must send them.
 import { ChunkStreams } from "./chunk-event-tracking.js";
 import { divergedError, noticeFingerprintOf } from "./event-comparison.js";
 import { ParsedEvent } from "./replay-event-classification.js";
@@ -18,22 +24,12 @@ import { UnmatchedEvents } from "./unmatched-events.js";
 
 /** How many characters one side may be ahead of the other one. */
 const maxAheadChars = 8 << 20;
-/** How far ahead the log is searched for a notice: in events, and in characters. */
-const searchEvents = 1024;
-const searchSize = 256 << 10;
+const maxNoticeSearchEvents = 1024;
+const maxNoticeSearchChars = 256 << 10;
 
 /**
  * Compares a replay with the log, by the rules of `POST /v1/runs/{runId}/replay` (docs/reference/api.md). Both sides
  * are read as streams, so a long run needs little memory.
- *
- * For each event of the replay, `take` reads stored events until it has one to compare with. At the end of the log,
- * the event is missing, and must be appended. For example, the log has a START, and the deltas "Hel" and "lo w":
- *
- *   replay     read from the log   still unmatched   missing
- *   START      START
- *   "Hello"    "Hel", "lo w"       " w"
- *   " world"                                         "orld"
- *   END                                              END
  */
 export class Alignment {
   #ids;
@@ -47,6 +43,10 @@ export class Alignment {
    * @type {any[]}
    */
   #page = [];
+  /**
+   * AG-UI's *_CHUNK events have no START and END, and may omit their id. So each side tracks its open *streams* of
+   * chunks.
+   */
   #storedStreams = new ChunkStreams();
   #unmatched = new UnmatchedEvents();
 
@@ -72,12 +72,17 @@ export class Alignment {
 
   /** Whether the next events can simply be appended, because the log has nothing more to compare with. */
   get done() {
-    return this.covered === this.#tail && this.#unmatched.notices.isEmpty && this.#missing.length === 0;
+    return this.covered === this.#tail && this.#unmatched.notices.isEmpty && !this.#hasMissing;
   }
 
   /** The number of stored events that the replay has matched, from the start on. */
   get covered() {
     return this.#unmatched.first()?.offset ?? this.#nextOffset;
+  }
+
+  /** Missing events keep their order. So while one waits to be appended, nothing more is read from the log. */
+  get #hasMissing() {
+    return this.#missing.length > 0;
   }
 
   /**
@@ -100,7 +105,7 @@ export class Alignment {
   }
 
   /**
-   * Removes and returns the events to append now, as JSON. It returns none until the replay has matched the whole log,
+   * Removes and returns the events to append now, as JSON. It returns none while required events are unmatched,
    * so that nothing is written before a difference is found.
    */
   missing() {
@@ -121,8 +126,7 @@ export class Alignment {
   async #matchStrict(sent) {
     while (!this.#unmatched.hasStrict) {
       if (await this.#readStored(sent)) continue;
-      // The log has ended, so this event is new. If it ends a text, the replay must have sent all that is stored of it.
-      // The check takes a stored event and its replay. Nothing is stored for this event, so `sent` is passed as both.
+      // The event is new, so it stands for both sides. If it ends a text, no stored part of that may be left.
       this.#unmatched.texts.checkNoTextBefore(sent, sent);
       this.#unmatched.notices.dropBefore(Infinity);
       return this.#addMissing(sent);
@@ -155,7 +159,7 @@ export class Alignment {
    */
   async #matchEmptyDelta(sent) {
     for (;;) {
-      if (this.#missing.length > 0) return this.#addMissing(sent);
+      if (this.#hasMissing) return this.#addMissing(sent);
       // The log has more that the replay must match, and nothing can be inserted before it. So drop the delta.
       if (this.#unmatched.hasRequired) return;
       const stored = await this.#readStored(sent);
@@ -175,9 +179,9 @@ export class Alignment {
     const unmatched = this.#unmatched;
     const fingerprint = noticeFingerprintOf(sent.event);
     if (unmatched.takeNotice(fingerprint)) return;
-    if (this.#missing.length > 0) return this.#addMissing(sent);
-    const offsetLimit = this.#nextOffset + searchEvents;
-    const sizeLimit = unmatched.size + searchSize;
+    if (this.#hasMissing) return this.#addMissing(sent);
+    const offsetLimit = this.#nextOffset + maxNoticeSearchEvents;
+    const sizeLimit = unmatched.size + maxNoticeSearchChars;
     while (!unmatched.hasStrict && this.#nextOffset < offsetLimit && unmatched.size < sizeLimit) {
       const stored = await this.#readStored(sent);
       if (!stored) {
@@ -189,12 +193,12 @@ export class Alignment {
   }
 
   /**
-   * Reads the next stored event into `#unmatched`, and returns it. It returns undefined if there is nothing more to
-   * compare with: the log has ended, or events wait in `#missing`, and so all later ones must follow them.
+   * Reads the next stored event into `#unmatched`, and returns it. It returns undefined if there is no more to compare
+   * with.
    * @param {ParsedEvent} sent the event of the replay, for an error
    */
   async #readStored(sent) {
-    if (this.#nextOffset === this.#tail || this.#missing.length > 0) return undefined;
+    if (this.#nextOffset === this.#tail || this.#hasMissing) return undefined;
     if (this.#page.length === 0) this.#page = (await this.#readPage(this.#nextOffset)).reverse();
     const stored = new ParsedEvent(this.#page.pop(), this.#storedStreams);
     stored.offset = this.#nextOffset++;
@@ -223,11 +227,11 @@ export class Alignment {
    * @param {ParsedEvent} sent
    */
   #breaksStoredStream(sent) {
-    // `closes` lists the streams that an event ends. Compute it for the log's side, on a copy, and compare it with that
-    // for the replay's side.
+    // Parsing an event changes the streams, so this tries it on a copy.
     const streams = new ChunkStreams();
     streams.open = [...this.#storedStreams.open];
-    return new ParsedEvent(sent.event, streams).closes.some((key) => !sent.closes.includes(key));
+    const closedInLog = new ParsedEvent(sent.event, streams).closes;
+    return closedInLog.some((key) => !sent.closes.includes(key));
   }
 
   /** @param {ParsedEvent} sent */

@@ -4,7 +4,8 @@
 //
 // `Parts` has the objects that execute one run on this host. Among them, `journal` has what earlier hosts and earlier
 // runs have stored, and `steps.used` says whether the agent has begun to use steps.
-import { readInput, readRunHistory } from "../cluster/agent-conversation-reads.js";
+import { readInput } from "../cluster/agent-conversation-reads.js";
+import { readRunHistory } from "../cluster/run-history-reads.js";
 import { hasOpenCalls, withResults } from "../records/steps-of-earlier-resumes.js";
 import { escaped } from "./step-names.js";
 /** @import { History, Json, Parts } from "../types.js" */

@@ -1,0 +1,81 @@
+// A frontend posts its whole list of messages, and that list can belong to an older branch of the thread. This file
+// reads the branches with which it must be compared. For example, a tab has loaded the turns 1 2a 3a. Another tab edits
+// turn 2. The first tab then removes 3a, and sends a new message:
+//
+//   the list    1 2a, new   its *end* is 2a, the last turn before the messages that the user is sending
+//   `newest`    1 2b        the branch of the thread's newest run
+//   `shown`     1 2a 3a     the branch of the last run that this tab has received (`shownRunId`)
+//   `followed`  1 2a 3a     the newest branch that has the end of the list
+import { findBranch } from "../cluster/branch-search.js";
+import { isQueuedOrSkipped, readBranch } from "../cluster/thread-and-branch-reads.js";
+import { readRun } from "../cluster/api-paths.js";
+import { hasMessage } from "../conversation/turns.js";
+import { queuedIn } from "../conversation/posted-queue-edits.js";
+import { fallback } from "../errors.js";
+/** @import { List, Rules, Version } from "../conversation/posted-messages-plan.js" */
+/** @import { PlanInputs } from "./posted-messages-plan-reads.js" */
+/** @import { Branch, Nodes, Thread } from "../types.js" */
+
+/**
+ * Returns `shown` and `followed`, as far as they exist and are needed. `removesTurns` says whether the turns after the
+ * end of the list (3a) are removed "always", or at most if this frontend has received them.
+ * @template {Version} V a branch, with its messages converted to the frontend's format (`logged`)
+ * @param {Nodes} nodes
+ * @param {List} list
+ * @param {Rules} rules
+ * @param {PlanInputs<V>} inputs
+ * @param {V} newest
+ * @returns {Promise<{ shown?: V, followed?: V }>}
+ */
+export async function readVersions(
+  nodes,
+  { sending, shownRunId, endIn },
+  { removesTurns },
+  { thread, convert },
+  newest,
+) {
+  const versionOf = (/** @type {Branch | undefined} */ branch) => {
+    if (branch === newest.branch) return newest;
+    return branch && convert(branch);
+  };
+  const hasEnd = (/** @type {V | undefined} */ version) => version !== undefined && endIn(version.logged) !== undefined;
+  const findVersionWithEnd = async () =>
+    versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));
+
+  // With "always", the new message follows the end of the list, so `shown` does not matter.
+  if (removesTurns === "always") {
+    // If that end still waits in the queue, no branch has it. `convert` takes only branches, so the queue is wrapped in
+    // one.
+    const endsInQueue = !hasEnd(newest) && hasEnd(convert({ messages: queuedIn(thread), interrupts: [], runIds: [] }));
+    return endsInQueue ? {} : { followed: await findVersionWithEnd() };
+  }
+
+  // If the newest branch has the last message, its id tells where the edit is, and no other branch is needed.
+  if (!shownRunId || hasMessage(newest.logged, sending.at(-1)?.id)) return {};
+
+  // If the frontend's last run was deleted, the newest branch counts as shown, so that the user can still remove turns.
+  // But not if the user sends several messages, because the first of them may be that of the deleted run.
+  const branchIfDeleted = sending.length === 1 ? newest.branch : undefined;
+  const branch = await readShownBranch(nodes, thread, newest.branch, shownRunId).catch(
+    fallback(branchIfDeleted, "run_not_found", "run_deleted"),
+  );
+  const shown = versionOf(branch);
+  return { shown, followed: shown && !hasEnd(shown) ? await findVersionWithEnd() : undefined };
+}
+
+/**
+ * Returns the branch that counts as shown to a frontend whose last run is `runId`, if there is one.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Branch} newest
+ * @param {string} runId
+ */
+async function readShownBranch(nodes, thread, newest, runId) {
+  if (runId === thread.runs[0]?.runId) return newest;
+  const run = thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
+  if (run.threadId !== thread.threadId) return undefined;
+  // Such a run has no branch. If it names a parent, it is an edit that has not taken effect. The newest branch then
+  // counts as shown, so that this list removes the same turns from it.
+  if (isQueuedOrSkipped(run)) return run.parentRunId ? newest : undefined;
+  return readBranch(nodes, thread, { runId });
+}
