@@ -7,7 +7,7 @@
 //	owner                       the token of the leader that writes (bucket_owner.go)
 //	packs/<term>-<number>       the records of ended runs (packing.go)
 //	tables/<table>/day=…/…      the rows of each pack (table_files.go, package tables)
-//	index/<version>/…           the search index of each pack (pack_search_index.go)
+//	index/<version>/…           the search index of each pack (pack_indexer.go)
 //	log/…, base/…               the continuous backup (package backup)
 //
 // While the archive is on, the leader runs a session (leader_session.go). The session ships the log, packs runs, and does a

@@ -11,30 +11,23 @@ import (
 	"github.com/runlog/runlog/fsm"
 )
 
-// checkOwnerEvery is how often a leader that ships its log reads the owner object, as a multiple of Config.ShipEvery. It
-// also reads it before each pack and before it deletes.
-const checkOwnerEvery = 10
-
 // session is the time in which a leader writes to the cluster's folder in the bucket. It begins when the leader writes its token
-// to the folder's owner object (bucket_owner.go). Then it runs all background jobs: the backup, packing, maintenance, indexing and
-// audits. It ends when the archive is switched off, or when the owner object has changed.
-//
-// A pack is an object with the events of ended runs. Its tables are further objects that are made from it, for SQL queries.
+// to the folder's owner object (bucket_owner.go). Then it runs all background jobs. It ends when the archive is switched off, or
+// when the owner object has changed.
 //
 // "The setting" is the archive's replicated configuration, which an operator sends. Its SetAt is the log index of that command.
 type session struct {
 	*leader
 	backup *backup.Shipper
 	end    context.CancelFunc
-	// writing is held from the upload of a pack until it has its tables. It is also held while the leader compares the packs in its
-	// state with a listing of the bucket. So that comparison never sees a half-written pack.
+	// writing is held from the upload of a pack (an object with ended runs) until its Parquet tables are written. It is also held
+	// while the leader compares its state with a listing of the bucket. So that comparison never sees a half-written pack.
 	writing contextLock
 
-	// These channels wake background jobs early: requested and leftovers start a round of maintenance, and retryAudit the audit.
-	// The embedded leader has one more, retryRound, which ends the pause after a failed round.
-	requested  chan struct{} // capacity 1: an operator has sent the setting
-	leftovers  chan struct{} // capacity 1: a pack may be uploaded and not committed, or committed without tables
-	retryAudit chan struct{} // capacity 1: ends the pause after a failed audit
+	// These channels wake background jobs early. Each has the capacity 1.
+	requested  chan struct{} // starts a maintenance round: an operator has sent the setting
+	leftovers  chan struct{} // starts one, too: a pack may be uploaded and not committed, or committed without tables
+	retryAudit chan struct{} // ends the pause after a failed audit
 }
 
 func newSession(l *leader) *session {
@@ -92,44 +85,55 @@ func (s *session) becomeOwner(ctx context.Context) (setAt uint64, ok bool) {
 	return 0, false
 }
 
+// checkOwnerEvery is how often a leader that ships its log reads the owner object, as a multiple of Config.ShipEvery. It
+// also reads it before each pack and before it deletes.
+const checkOwnerEvery = 10
+
 // stayOwner checks the owner object after each change of the setting, and regularly while the cluster is not idle. It returns
 // when the session must end. It also passes a new setting on to the session's jobs.
 func (s *session) stayOwner(ctx context.Context, setAt uint64) {
-	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
 	retry := bucket.Backoff{First: checkOwnerEvery * s.ShipEvery, Most: maxCheckPause * s.ShipEvery}
-	for err := error(nil); ctx.Err() == nil; {
-		// Wait for the next check. The regular interval is retry.First. retry.After records the last result, and returns the end of
-		// a pause that grows with each failure. That pause is used only if the bucket has rejected the request.
-		applied, next := s.State.Applied(), time.Now().Add(retry.First)
-		if again := retry.After(err); bucket.Refused(err) {
-			next = again
-		}
-		s.awaitUntil(ctx, next, changed)
-		// An idle cluster sends no requests. So after a successful check, also wait for a new entry or a new setting.
-		if err == nil {
-			s.awaitUntil(ctx, time.Time{}, func(now *fsm.ArchiveState) bool { return changed(now) || s.State.Applied() != applied })
-		}
+	var err error // of the last check
+	for ctx.Err() == nil {
+		s.awaitOwnerCheck(ctx, setAt, &retry, err)
 		now := s.State.Archive()
 		// An operator's permission to take the folder over (TakeOver) is used when a session begins. So it needs a new session.
 		if !now.Enabled || now.TakeOver {
 			return
 		}
-		if err = s.checkOwner(ctx); errors.Is(err, errNotOwner) || ctx.Err() != nil {
+		err = s.checkOwner(ctx)
+		if errors.Is(err, errNotOwner) || ctx.Err() != nil {
 			return
 		}
 		s.problems.record(ctx, jobOwner, err)
-		// The bucket works again, or an operator has sent the setting. The cause of other failures may be gone too, so end the
-		// pauses of the other jobs.
-		if err == nil && retry.Failing() || changed(now) {
+		recovered, newSetting := err == nil && retry.Failing(), now.SetAt != setAt
+		if recovered || newSetting {
+			// The cause of the other jobs' failures may be gone, too. So end their pauses.
 			signal(s.retryRound)
 			signal(s.retryAudit)
 			s.backup.Retry()
 		}
-		if changed(now) {
+		if newSetting {
 			setAt = now.SetAt
 			signal(s.requested)
 			s.settingApplied.Store(setAt)
 		}
+	}
+}
+
+// awaitOwnerCheck returns when the next check of the owner object is due, or the setting has changed. lastErr is from the last check.
+func (s *session) awaitOwnerCheck(ctx context.Context, setAt uint64, retry *bucket.Backoff, lastErr error) {
+	changed := func(now *fsm.ArchiveState) bool { return now.SetAt != setAt }
+	applied, next := s.State.Applied(), time.Now().Add(checkOwnerEvery*s.ShipEvery)
+	// retry learns of each result. But its growing pause applies only if the bucket has rejected the request.
+	afterBackoff := retry.After(lastErr)
+	if bucket.Refused(lastErr) {
+		next = afterBackoff
+	}
+	s.awaitUntil(ctx, next, changed)
+	// An idle cluster sends no requests. So after a successful check, also wait for a new entry or a new setting.
+	if lastErr == nil {
+		s.awaitUntil(ctx, time.Time{}, func(now *fsm.ArchiveState) bool { return changed(now) || s.State.Applied() != applied })
 	}
 }
 

@@ -12,8 +12,6 @@ import (
 
 // A point-in-time restore is given a time, but a replay needs a Raft index. This file finds that index. It begins at a base (a
 // copy of the state), and reads the log objects (ranges of Raft entries) after it.
-//
-// In these functions, objects downloads from the bucket, and listed has the names of the backup's bases and log objects.
 
 // searchedAtOnce is how many log objects the search for a time downloads together.
 const searchedAtOnce = 64
@@ -23,6 +21,8 @@ const searchedAtOnce = 64
 //
 // A binary search is not possible, because an entry can have a lower time than the entry before it. The log time at an index is
 // the highest time of all entries up to there. So indexAt reads the entries in order, and stops at the first one after t.
+//
+// listed has the names of the backup's bases and log objects, and objects downloads them.
 func indexAt(ctx context.Context, objects downloads, listed listing, t event.Time) (uint64, error) {
 	index, err := baseAt(ctx, objects, listed, t)
 	if err != nil {
@@ -72,15 +72,16 @@ func baseAt(ctx context.Context, objects downloads, listed listing, t event.Time
 	var oldest event.Time
 	for _, base := range slices.Backward(listed.bases) {
 		info, err := baseInfo(ctx, objects.store, base)
-		switch {
-		case err != nil:
+		if err != nil {
 			return 0, err
-		case info.Index == 0: // baseInfo returns zero for a missing or damaged base. Try the next older one
-		case event.Time(info.LogTime) <= t:
-			return base.index, nil
-		default:
-			oldest = event.Time(info.LogTime)
 		}
+		if info.Index == 0 { // the base is missing or damaged
+			continue
+		}
+		if event.Time(info.LogTime) <= t {
+			return base.index, nil
+		}
+		oldest = event.Time(info.LogTime)
 	}
 	if oldest == 0 {
 		return 0, &LossError{Cause: fmt.Errorf("%s/%s has no base with a valid header", objects.store, baseFolder)}
