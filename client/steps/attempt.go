@@ -21,8 +21,8 @@ type attempt struct {
 	step  *Step  // what the function writes to
 
 	// The following are set when the function has ended.
-	ended    record // only the duration and the model tokens. The record that ends the attempt is built from it
-	messages []span // the live messages that have a START in the log, but no END yet
+	cost         record // only TookMs and Usage, the model tokens. The record that ends the attempt is built from it
+	openMessages []span // the live messages that have a START in the log, but no END yet
 }
 
 // try stores begin, the record that announces an attempt, and runs the function of the step once. It returns the stored record,
@@ -33,56 +33,41 @@ func (t stepCall) try(ctx context.Context, begin record, fn work) (record, error
 	if err := cmp.Or(t.start(begin), t.outer.stopped()); err != nil {
 		return record{}, err
 	}
-	// t.history.begins counts the earlier attempts of all hosts, so this attempt gets the next number.
-	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.key, t.history.begins+1)}
+	number := t.history.begins + 1 // counts the attempts of all hosts
+	a := &attempt{stepCall: t, inner: t.newScope(), step: x.newStep(t.key, number)}
 	// The text of a step that writes a summary must stay out of the conversation.
 	a.step.live.muted = strings.HasPrefix(t.name(), summaryPrefix)
-	r, err := a.finish(x.traceSpans.ofAttempt(ctx, t.name()), fn)
+	r, err := a.run(x.traceSpans.ofAttempt(ctx, t.name()), fn)
 	switch {
 	case err == nil:
-		// The stored record has the model tokens that the attempt has used, so the execution need not keep them any more.
-		x.markStored(a.step)
-	case err == errExpired:
-		// The attempt could store no record, because the step around it has timed out.
+		x.markStored(a.step) // the record has the attempt's token usage
+	case err == errExpired: // the step around this one has timed out, so nothing was stored
 		a.cutOff()
 	}
 	return r, err
 }
 
-// finish calls the function, and stores how it has ended. errExpired has two meanings here. From a.call, it says that this
-// attempt's time is over, and finish stores that as a failure. As the result of finish, it says that nothing could be stored,
-// because the step around this one has timed out.
-func (a *attempt) finish(ctx context.Context, fn work) (record, error) {
-	open := a.outer.execution.openSteps
+// run calls the function, and stores how it has ended.
+func (a *attempt) run(ctx context.Context, fn work) (record, error) {
+	openSteps := a.outer.execution.openSteps
 	value, err := a.call(ctx, fn)
-	// Report that the function is over, and whether it has failed. This ends the waits inside the step: for a time, a message or
-	// a child.
-	open.end(a.inner, err != nil)
-	// messages were streamed live. events were only collected, and are stored if the attempt succeeds. fault is set if the
-	// function has emitted something that cannot be stored.
-	messages, events, fault := a.step.close()
-	a.messages, a.ended = messages, record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds())), Usage: a.step.tokens.list()}
-	if err == errExpired {
-		open.awaitScope(a.inner) // its steps withdraw their messages
-	}
+	failed, timedOut := err != nil, err == errExpired
+	openSteps.end(a.inner, failed) // ends the waits inside the step, such as sleeps
+	// Unlike the live messages, the emitted events were only collected. They are stored if the attempt succeeds.
+	openMessages, emitted, emitErr := a.step.close()
+	a.openMessages = openMessages
+	a.cost = record{TookMs: new(float64(time.Since(a.inner.began).Milliseconds())), Usage: a.step.tokens.list()}
 	switch {
-	case err == errExpired && !a.mayRepeat:
-		// A step with NoRepeat has timed out. Its function may still have its effect, so no further attempt follows.
-		r := a.ended
-		r.Interrupted, r.Code = true, event.CodeStepTimeout
-		return a.storeFailure(a.outcome(r), eventsOfSpans(a.messages, span.withdrawal))
-	case err == errExpired:
-		// Any other step that has timed out may try again. fail gets the timeout as a record and as an error. The false says that
-		// the error's text is not for a tool's result, and the true tells retries that the attempt has timed out.
-		r := a.timedOut(a.ended)
-		return a.fail(ctx, r, a.outcome(r).failed(false), a.step.retries(true))
-	case err != nil:
+	case timedOut:
+		openSteps.awaitScope(a.inner) // its steps withdraw their messages
+		return a.failByTimeout(ctx)
+	case failed:
 		f := failureOf(err)
-		return a.fail(ctx, f.ofStep(a.ended), f.err, a.step.retries(false))
-	case fault != nil:
-		return a.reject(fault)
+		return a.fail(ctx, f.ofStep(a.cost), f.err, a.step.retryAfterError())
+	case emitErr != nil:
+		return a.reject(emitErr)
 	}
-	return a.succeed(value, events)
+	return a.succeed(value, emitted)
 }
 
 // call runs the function in a goroutine of its own. It returns its result, or errExpired as soon as its time is over.
@@ -117,47 +102,46 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 	return nil, errExpired
 }
 
-// outcome returns r as the last record of the step. In its Notes, it adds the interrupts that were raised inside the step,
-// because a new host skips the function.
-func (a *attempt) outcome(r record) record {
-	r.Step, r.Notes = a.name(), a.inner.allNotes()
-	return r
-}
-
 // succeed stores the events of the attempt, and then its value.
-func (a *attempt) succeed(value json.RawMessage, events []event.Event) (record, error) {
-	r, all := a.outcome(a.ended), append(eventsOfSpans(a.messages, span.end), events...)
+func (a *attempt) succeed(value json.RawMessage, emitted []event.Event) (record, error) {
+	r := a.outcome(a.cost)
 	r.Value = value
+	events := append(eventsOfSpans(a.openMessages, span.end), emitted...)
 	switch {
 	case a.callID == "": // only a tool has a result event
 	case value[0] == '"':
 		// The value is a JSON string, so the tool's result is that text.
-		r.Result, all = textResult, append(all, resultEvent(a.callID, value, ""))
+		r.Result, events = textResult, append(events, resultEvent(a.callID, value, ""))
 	default:
 		// The tool's result is the JSON of the value, as text.
-		r.Result, all = jsonResult, append(all, resultEvent(a.callID, string(value), ""))
+		r.Result, events = jsonResult, append(events, resultEvent(a.callID, string(value), ""))
 	}
-	if err := a.store(r, all...); err != nil {
+	if err := a.store(r, events...); err != nil {
 		return a.reject(err)
 	}
 	x := a.outer.execution
-	// Mark the tool calls among the events as made by this run. x.journal has the history of this run. x.earlier has the steps
-	// of failed runs that have resumed the same interrupt. It must not take a new call for one of theirs with the same id.
-	x.earlier.recordCalls(events)
-	x.journal.recordCalls(events)
+	// Models reuse the ids of tool calls. The emitted calls are new, and must not be mistaken for those of an earlier run.
+	x.earlier.recordCalls(emitted)
+	x.journal.recordCalls(emitted)
 	return r, nil
 }
 
-// reject fails a step whose function has succeeded, because its result or its events cannot be stored.
-func (a *attempt) reject(why error) (record, error) {
-	r := failureOf(withCode(why)).ofStep(a.ended)
-	r.Code = event.CodeResultNotStored
-	return a.storeFailure(a.outcome(r), eventsOfSpans(a.messages, span.withdrawal))
+// failByTimeout stores that the attempt's time is over.
+func (a *attempt) failByTimeout(ctx context.Context) (record, error) {
+	if !a.mayRepeat {
+		// The step has NoRepeat, and its function may still have its effect. So no further attempt follows.
+		r := a.cost
+		r.Interrupted, r.Code = true, event.CodeStepTimeout
+		return a.storeFailure(a.outcome(r), a.withdrawals())
+	}
+	r := a.timedOut(a.cost)
+	const asToolResult = false
+	return a.fail(ctx, r, a.outcome(r).failed(asToolResult), a.step.retryAfterTimeout())
 }
 
 // fail stores the failure in r, as the outcome of the step or with the time of its next attempt.
 func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (record, error) {
-	x, withdrawals := a.outer.execution, eventsOfSpans(a.messages, span.withdrawal)
+	x, withdrawals := a.outer.execution, a.withdrawals()
 	delay, again := a.nextAttempt(ctx, retry, why)
 	if !again {
 		return a.storeFailure(a.outcome(r), withdrawals)
@@ -167,18 +151,34 @@ func (a *attempt) fail(ctx context.Context, r record, why error, retry Retry) (r
 	return r, a.store(r, withdrawals...)
 }
 
+// reject fails a step whose function has succeeded, because its result or its events cannot be stored.
+func (a *attempt) reject(why error) (record, error) {
+	r := failureOf(withCode(why)).ofStep(a.cost)
+	r.Code = event.CodeResultNotStored
+	return a.storeFailure(a.outcome(r), a.withdrawals())
+}
+
 // cutOff cleans up after an attempt that gets no record, because the step around it has timed out. It withdraws the
 // attempt's messages, as a new host would after a crash, and stores the tokens that it has used.
 func (a *attempt) cutOff() {
 	x := a.outer.execution
 	var usage []record
-	if a.ended.Usage != nil {
-		usage = append(usage, record{Usage: a.ended.Usage})
+	if a.cost.Usage != nil {
+		usage = append(usage, record{Usage: a.cost.Usage})
 	}
-	if x.store(eventsOfSpans(a.messages, span.withdrawal), usage...) == nil { // after an error, the work has stopped
+	if x.store(a.withdrawals(), usage...) == nil { // after an error, the work has stopped
 		x.markStored(a.step)
 	}
 }
+
+// outcome returns r as the last record of the step. A new host skips the function, so the record keeps what the function has added
+// to the run's final event (its notes), such as interrupts.
+func (a *attempt) outcome(r record) record {
+	r.Step, r.Notes = a.name(), a.inner.allNotes()
+	return r
+}
+
+func (a *attempt) withdrawals() []event.Event { return eventsOfSpans(a.openMessages, span.withdrawal) }
 
 // eventsOfSpans returns one event for each span (a message or a tool call), such as its END.
 func eventsOfSpans(spans []span, eventOf func(span) event.Event) []event.Event {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -14,11 +13,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// This file lets an agent call another one as a child run ([Call]), and lets the child give a result back ([Return]). It
-// also batches the requests that create children.
-//
-// A step's start record (begin) says in the log that the step was called. "The work has stopped" means that this host can store
-// nothing more in the run, for example after a cancel or a takeover.
+// This file lets an agent call another one as a child run ([Call]), and lets the child give a result back ([Return]). A call is a
+// step: it stores its start record (begin), creates the child, waits for its end, and stores the child's result as its outcome.
 
 // Child describes the run that [Call] or [Defer] creates.
 type Child struct {
@@ -52,8 +48,8 @@ func Call[T any](ctx context.Context, name string, child Child) (T, error) {
 	t.timeout = child.Timeout
 	return performWait[T](ctx, t, func(ctx context.Context, t stepCall, begin record) (record, error) {
 		if ctx.Err() != nil {
-			// The caller has given up already. Create no child, and store only the start record. 0: the wait has no end time.
-			return record{}, cmp.Or(t.beginWait(begin, 0), ctx.Err())
+			// The caller has given up already. Create no child, and store only the start record.
+			return record{}, cmp.Or(t.beginWait(begin, noTime), ctx.Err())
 		}
 		state, err := t.createChild(begin, call)
 		if err != nil {
@@ -93,20 +89,21 @@ func objectOf(value any, what string) (json.RawMessage, error) {
 	return raw, nil
 }
 
-// createChild stores the start record, and creates its child unless that exists. It returns the state of the call,
-// which has an error if the cluster does not create the child. Any other error means that the work has stopped.
+// createChild stores the start record, and creates its child unless that exists. If the cluster does not create the child, the
+// returned state has the reason. An error means that this host's work on the run has stopped, as after a cancel.
 func (t stepCall) createChild(begin record, call client.NewCall) (event.Call, error) {
 	x := t.outer.execution
 	call.Key, call.TimeoutMs = t.key, t.timeoutMs()
 	// Check here that the cluster is new enough for this call. The client's own check would fail all calls of the batch, and
-	// the host would repeat that request for ever. Instead, only this call fails. Level 0 means that any cluster will do.
-	if level, feature := call.Needs(); level != 0 {
-		switch err := x.requireLevel(level, feature); {
-		case errors.Is(err, client.ErrUpgradePending):
-			return event.Call{Ended: true, Error: err.Error(), Code: "upgrade_pending"}, t.beginWait(begin, 0)
-		case err != nil:
-			// This stops the work, so the check below returns.
-			x.writer.stop(err)
+	// the host would repeat that request for ever. Instead, only this call fails.
+	const anyLevel = 0
+	if level, feature := call.Needs(); level != anyLevel {
+		err := x.requireLevel(level, feature)
+		if errors.Is(err, client.ErrUpgradePending) {
+			return event.Call{Ended: true, Error: err.Error(), Code: "upgrade_pending"}, t.beginWait(begin, noTime)
+		}
+		if err != nil {
+			x.writer.stop(err) // stopped returns it below
 		}
 	}
 	if err := t.outer.stopped(); err != nil {
@@ -140,105 +137,5 @@ func Return(ctx context.Context, value any) error {
 		return fmt.Errorf("steps: the result cannot be stored as JSON: %w", err)
 	}
 	s.execution.returned.Store(new(json.RawMessage(raw)))
-	return nil
-}
-
-// Limits of one request for children. Reverse proxies accept 1 MiB.
-const (
-	maxCalls     = 1000
-	maxCallBytes = 500_000
-)
-
-// children creates the child runs of an execution. The calls that come during a request share the next one.
-type children struct {
-	lock fifoLock
-
-	mu      sync.Mutex
-	waiting []*newChild
-}
-
-// newChild is a call on its way to the cluster.
-type newChild struct {
-	step  stepCall
-	begin record
-	call  client.NewCall
-
-	// The following belong to the goroutine that holds children.lock.
-	sent  bool
-	state event.Call
-	err   error
-}
-
-// create stores the start record of a call, and creates its run. An error means that the work has stopped.
-func (cs *children) create(c *newChild) error {
-	cs.mu.Lock()
-	cs.waiting = append(cs.waiting, c)
-	cs.mu.Unlock()
-	// The goroutine with the lock sends the waiting calls of all goroutines. So another one may have sent c already.
-	defer cs.lock.acquire()()
-	for !c.sent {
-		batch := cs.next()
-		err := sendCalls(c.step.outer.execution, batch)
-		for _, c := range batch {
-			c.sent, c.err = true, err
-		}
-	}
-	return c.err
-}
-
-// next removes the calls for one request from those that wait.
-func (cs *children) next() []*newChild {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	n, bytes := 0, 0
-	for ; n < min(len(cs.waiting), maxCalls); n++ {
-		c := cs.waiting[n]
-		if bytes += len(c.call.Input) + len(c.call.Metadata) + len(c.begin.Begin); bytes > maxCallBytes && n > 0 {
-			break
-		}
-	}
-	batch := cs.waiting[:n:n]
-	cs.waiting = append([]*newChild(nil), cs.waiting[n:]...)
-	return batch
-}
-
-// sendCalls creates the children of a batch with one request, and sets the state of each call. Before that, it stores the
-// start records of the steps. An error means that the work has stopped.
-func sendCalls(x *execution, batch []*newChild) error {
-	var begins []record
-	var calls []client.NewCall
-	for _, c := range batch {
-		calls = append(calls, c.call)
-		// A step that waits has only one start record. cutOff says that the step has begun and not ended, so an earlier host
-		// has stored that record already.
-		if !x.journal.history(c.begin.Begin).cutOff() {
-			begins = append(begins, c.begin)
-		}
-	}
-	if len(begins) > 0 {
-		if err := x.store(nil, begins...); err != nil {
-			return err
-		}
-	}
-	var states []event.Call
-	// Only the first input can be too large for an event, because next puts a large input into a batch of its own.
-	err := checkSize([]event.Event{{Raw: calls[0].Input}})
-	if err == nil {
-		err = x.writer.request(func(ctx context.Context) (err error) {
-			states, err = x.handle.Call(ctx, calls)
-			return err
-		})
-	}
-	if err != nil && !isRejected(err) {
-		return err
-	}
-	for i, c := range batch {
-		if err != nil {
-			// The request itself was rejected, for example as too large. That is the failure of each of its calls.
-			c.state = event.Call{Ended: true, Error: withCode(err).Error(), Cause: failureOf(withCode(err)).own.encode()}
-		} else {
-			c.state = states[i]
-		}
-	}
 	return nil
 }

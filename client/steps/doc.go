@@ -68,17 +68,18 @@
 //
 // # Files
 //
-// Begin with run.go, which calls the agent, and do.go, which has [Do]. Then follow one step through step_call.go, which
+// Begin with run.go, which executes a run, and do.go, which has [Do]. Then follow one step through step_call.go, which
 // finds its stored outcome, and attempt.go, which runs its function. The files form these groups:
 //
 //	hosting      serve.go, concurrency_*.go, drain.go, give_back.go, agent_execution.go, typed_agent.go
-//	one run      run.go, execution.go, held_run_interface.go, run_writer.go, events.go, running_functions.go, calls_after_stop.go
-//	one step     do.go, step.go, step_call.go, attempt.go, retry.go, step_timeout.go, scope.go, open_steps.go
+//	one run      run.go, execution*.go, held_run_interface.go, unfinished_attempts.go, running_functions.go, calls_after_stop.go
+//	its writes   run_writer.go, append_limits.go, request_errors.go, events.go
+//	one step     do.go, step.go, step_call.go, step_outcomes.go, attempt*.go, retry.go, step_timeout.go, scope.go, open_steps.go
 //	its output   live_message.go, reasoning.go, step_results.go, token_usage.go, tracing.go
-//	records      step_record.go, start_records.go, journal.go, step_history.go, steps_of_earlier_resumes.go
+//	records      step_record.go, start_records.go, journal*.go, step_histor*.go, step_inheritance.go, steps_of_earlier_resumes.go
 //	replay       replay_order.go, replay_check.go, determinism_warnings.go, slow_replay_warning.go
-//	waits        sleep.go, inbox.go, child_calls.go, deferred_child_run.go, wait.go, wait_*.go, clock.go
+//	waits        sleep.go, inbox.go, child_*.go, deferred_child_run.go, wait.go, wait_*.go, clock.go
 //	errors       errors.go, failures.go, error_codec.go, public_error.go, panics.go, cancel_reasons.go
-//	model input  history_and_interrupts.go, prompt.go, summary_steps.go, run_inputs.go, approved_calls.go
+//	model input  history.go, interrupt.go, prompt.go, summary_steps.go, run_inputs.go, approved_calls.go
 //	for tests    crash_points.go, test_clock.go
 package steps

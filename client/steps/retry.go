@@ -6,11 +6,10 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"time"
 )
 
-// This file has the options for retries of a step, and the loop that runs the attempts of each step with a function.
+// This file has the options for the retries of a step, and decides whether and when a failed attempt gets another.
 
 // Retry says how a step tries again after an error; see [WithRetry].
 type Retry struct {
@@ -30,7 +29,8 @@ type Retry struct {
 //
 // After a timeout, the error matches [ErrTimeout]. If worthIt panics, the step does not try again.
 func (r Retry) When(worthIt func(error) bool) Retry {
-	if r.when = nil; worthIt != nil {
+	r.when = nil
+	if worthIt != nil {
 		r.when = &worthIt
 	}
 	return r
@@ -51,84 +51,49 @@ func WithRetry[T any](r Retry, fn func(context.Context, *Step) (T, error)) func(
 			return *new(T), errors.New("steps: Attempts and Delay of a retry must not be negative")
 		}
 		// Do gets only a function. So the wrapper stores r in the Step, where the attempt finds it after a failure.
-		s.retryWith(r, false)
+		s.retryWith(r)
 		result, err := fn(ctx, s)
-		s.retryWith(r, err == nil)
+		s.recordRetryResult(r, err)
 		return result, err
 	}
 }
 
-// maxRetryDelay limits the doubling of a delay.
-const maxRetryDelay = time.Hour
-
-// delay returns the time between a step's error and its next attempt. failures counts this error, too.
-func (r Retry) delay(failures int, err error) time.Duration {
-	var withDelay interface{ RetryAfter() time.Duration }
-	if errors.As(err, &withDelay) && withDelay.RetryAfter() > 0 {
-		return withDelay.RetryAfter()
-	}
-	first := cmp.Or(r.Delay, time.Second)
-	// first × 2^(failures-1), plus up to 25% of jitter.
-	grown := math.Ldexp(float64(first), failures-1) * (1 + rand.Float64()/4)
-	return max(time.Duration(min(grown, float64(maxRetryDelay))), first)
+// retryWith records the options of [WithRetry] before the wrapped function runs.
+func (s *Step) retryWith(r Retry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retry, s.retrySucceeded = r, false
 }
 
-// attempts runs the function of a step until the step has an outcome: a stored result or failure. It returns the record of that
-// outcome. An error means that the step has none. begin is the record with which each attempt begins.
-//
-// t.outer is the scope that has called the step, and t.history has what is stored about the earlier attempts.
-func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, error) {
-	// The step is a tool. It counts as running from now until attempts returns.
-	if t.callID != "" {
-		defer t.outer.execution.toolBegan(t.callID)()
+// recordRetryResult records the options again after the wrapped function has returned err. So the outermost wrapper wins.
+func (s *Step) recordRetryResult(r Retry, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retry, s.retrySucceeded = r, err == nil
+}
+
+// retryAfterTimeout returns how the step tries again after this attempt has timed out.
+func (s *Step) retryAfterTimeout() Retry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.retry
+}
+
+// retryAfterError returns how the step tries again after this attempt has failed.
+func (s *Step) retryAfterError() Retry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// The wrapped function has succeeded, so the error is from code around it. That is no reason to run it again.
+	if s.retrySucceeded {
+		return Retry{}
 	}
-	// A crash test has a probe, which can stop the host before, in and after the function.
-	if t.outer.execution.probe != nil {
-		fn = t.probedWork(fn)
-	}
-	cancelledAfter, stop := t.outer.watchCancel(ctx)
-	defer stop()
-	t.cancelledAfter = cancelledAfter
-	for {
-		// The last attempt has failed, on this host or an earlier one, so wait until the next one is due. There is no wait if
-		// the next one has already begun and was cut off, for example by a crash.
-		if t.history.failures > 0 && !t.history.cutOff() {
-			// fromRecord converts the due time from the clock of the host that has stored it. park blocks until then.
-			w := &wait{until: t.outer.execution.clock.fromRecord(t.history.until, t.history.stamp), isBackoff: true}
-			err := t.park(ctx, w)
-			w.settle() // tells the goroutine that has ended the wait that this step has moved on
-			// The step's context has ended during the wait. The error of the last attempt becomes the step's outcome, or the
-			// context's cause if there is none. If the host has stopped its work on the run, storeFailure stores nothing.
-			if err != nil && ctx.Err() != nil {
-				r := *cmp.Or(t.history.lastError, &record{})
-				r.Step, r.Error = t.name(), cmp.Or(r.Error, new(context.Cause(ctx).Error()))
-				return t.storeFailure(r, nil)
-			}
-			if err == nil {
-				// A drain holds the next attempt back like a new step.
-				err = t.outer.admit()
-			}
-			if err != nil {
-				return record{}, err
-			}
-		}
-		r, err := t.try(ctx, begin, fn)
-		if err != nil || r.Retry == "" {
-			return r, err
-		}
-		// r is a retry record: the attempt has failed, and r has the time of the next one. Add the attempt's two records to the
-		// history, so that the next turn of the loop sees what a new host would read from the log.
-		t.history.add(&begin)
-		t.history.add(&r)
-	}
+	return s.retry
 }
 
 // nextAttempt reports whether the step gets another attempt after an error, and how long it waits for it.
 func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay time.Duration, again bool) {
-	// counted leaves out the failures from before a retry of the whole run, so that such a retry gets all attempts again.
-	failures := a.history.counted() + 1
-	// A note is something that the attempt has added to the end of the run, such as an interrupt.
-	interrupted := slices.ContainsFunc(a.inner.allNotes(), func(n note) bool { return n.Interrupt != nil })
+	failures := a.history.counted() + 1 // with this one. A retry of the whole run counts from 0 again
+	interrupted := hasInterrupt(a.inner.allNotes())
 	var notStored bool
 	// isolated turns a panic into an error. User code runs here and below: the methods of why, and the condition of When.
 	_ = isolated(func() error { notStored = errors.Is(why, ErrResultNotStored); return nil })
@@ -146,20 +111,17 @@ func (a *attempt) nextAttempt(ctx context.Context, r Retry, why error) (delay ti
 	return delay, again
 }
 
-// retryWith records the options of [WithRetry] for this attempt, and whether the wrapped function has succeeded.
-func (s *Step) retryWith(r Retry, succeeded bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.retry, s.retrySucceeded = r, succeeded
-}
+// maxRetryDelay limits the doubling of a delay.
+const maxRetryDelay = time.Hour
 
-// retries returns how the step tries again after this attempt has failed or timed out.
-func (s *Step) retries(timedOut bool) Retry {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	// The wrapped function has succeeded, so the error is from code around it. That is no reason to run it again.
-	if s.retrySucceeded && !timedOut {
-		return Retry{}
+// delay returns the time between a step's error and its next attempt. failures counts this error, too.
+func (r Retry) delay(failures int, err error) time.Duration {
+	var withDelay interface{ RetryAfter() time.Duration }
+	if errors.As(err, &withDelay) && withDelay.RetryAfter() > 0 {
+		return withDelay.RetryAfter()
 	}
-	return s.retry
+	first := cmp.Or(r.Delay, time.Second)
+	// first × 2^(failures-1), plus up to 25% of jitter.
+	grown := math.Ldexp(float64(first), failures-1) * (1 + rand.Float64()/4)
+	return max(time.Duration(min(grown, float64(maxRetryDelay))), first)
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
-	"github.com/runlog/runlog/client/steps/internal/probe"
 	"github.com/runlog/runlog/event"
 )
 
@@ -71,94 +70,33 @@ func (c Config) Run(ctx context.Context, h *client.Handle, agent func(context.Co
 	return c.run(ctx, h, nil, agent)
 }
 
-// run implements Run. If [Host.Serve] has claimed the run, claimSlot is the run's slot in the concurrency of that host, and the
-// cluster counts the takeovers. Otherwise claimSlot is nil, and run counts them itself.
+// run implements Run. If [Host.Serve] has claimed the run, claimSlot is the run's entry in that host's pool of concurrent runs.
+// Otherwise it is nil.
 func (c Config) run(hostCtx context.Context, h *client.Handle, claimSlot *slot, agent func(context.Context) error) error {
 	defer h.Close()
 	ctx, stop := context.WithCancelCause(hostCtx)
 	x := newExecution(hostCtx, c, newRunWriter(ctx, h, stop), claimSlot)
 	defer x.close()
-	// The next four lines each start something now, and defer only the function that ends it.
-	defer x.limitDrain()()              // stops the work when a drain has used up its time
-	defer x.followSkips(h, claimSlot)() // lets the run's clock follow when a test skips time
-	defer x.attachProbe()()             // connects a crash test, if there is one
+	endDrainLimit := x.limitDrain() // stops the work after DrainWithin
+	defer endDrainLimit()
+	unfollowTestClock := x.followSkips(h, claimSlot)
+	defer unfollowTestClock()
+	detachCrashTest := x.attachProbe()
+	defer detachCrashTest()
 	// The context of h ends when the run is cancelled or lost to this host. The work then stops, too.
-	defer context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })()
+	unwatchHandle := context.AfterFunc(h.Context(), func() { stop(context.Cause(h.Context())) })
+	defer unwatchHandle()
 
 	began := time.Now()
-	// prepare reads x.journal, which is what earlier hosts have stored. leave releases or ends the run, depending on the error.
 	if err := x.prepare(); err != nil {
 		return x.leave(err)
 	}
+	// For a claimed run, the cluster counts the takeovers.
 	if n := x.journal.takeovers(h.Epoch()); claimSlot == nil && n > c.maxTakeovers() {
 		text := fmt.Sprintf("The run was taken over %d times in a row, and no step finished.", n)
 		return x.fail(event.RunError{Message: text, Code: "too_many_takeovers"}, ErrTooManyTakeovers, nil)
 	}
-	// The root scope numbers the steps that the agent calls directly. Their idempotency keys contain the run id in source. For a
-	// retry, that is the run that failed first, so the keys stay the same.
-	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
-	// caughtUp runs when the agent has called all steps that earlier hosts have called. It warns if that was slow.
-	root.order.caughtUp = x.timeReplay(began)
-	// The agent counts as running user code until it calls its first step; see running_functions.go.
-	x.uncountAgent = x.functions.begin()
-	// isolate runs the function in a goroutine of its own, and returns a channel for its error.
-	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
-	x.reach(probe.End, probe.Step{}) // a crash test can kill the host here
-	if err == nil {
-		// A note is something that a step adds to the run's final event, such as an interrupt.
-		checkInterrupts(x, root.allNotes())
-		if err = x.finish(root.allNotes()); err == nil {
-			return nil
-		}
-	}
-	// If the work was stopped, for example by a cancel or a drain, fail stores no failure, and calls leave instead.
-	return x.fail(event.RunError{Message: agentFailedMessage, Code: agentFailedCode}, err, root.allNotes())
-}
-
-// What readers get for an error that is not public.
-const (
-	agentFailedMessage = "The agent failed."
-	agentFailedCode    = "agent_failed"
-)
-
-// warnAfter is how long a run waits for steps after its agent has returned, until the host names them.
-const warnAfter = 10 * time.Second
-
-// callAgent returns the error of the agent when no step is open any more.
-func (x *execution) callAgent(root *scope, agent func(context.Context) error) error {
-	// isolated waits for the function, and turns a panic or a runtime.Goexit into an error.
-	err := isolated(func() error {
-		ctx := root.enter(x.traceSpans.ofRun(x.writer.ctx))
-		if err := summarize(ctx, root); err != nil {
-			return err
-		}
-		return agent(ctx)
-	})
-	x.uncountAgent()
-	if err == nil {
-		// The agent must have called all steps that earlier hosts have called. Otherwise the run has diverged.
-		err = root.catchUp()
-	}
-	// End the agent's sleeps, inboxes and calls, and record whether the agent has failed.
-	x.openSteps.end(root, err != nil)
-	defer time.AfterFunc(warnAfter, func() {
-		if x.writer.stopped() == nil {
-			x.logger.Warn("runlog: the agent has returned 10 s ago, but its run still waits for steps. steps.WithTimeout (timeoutMs) limits a step",
-				"run", x.handle.Run().RunID, "steps", x.openSteps.names())
-		}
-	}).Stop()
-	// Wait for the agent's other steps, which can still run in goroutines.
-	x.openSteps.close()
-	return err
-}
-
-// close stops the work, and waits for the goroutines of this package.
-func (x *execution) close() {
-	x.writer.close()
-	// waiterOnce starts the goroutine that ends sleeps, inboxes and calls. Use it up, so that an agent that is still running
-	// cannot start that goroutine after the Wait.
-	x.waiterOnce.Do(func() {})
-	x.goroutines.Wait()
+	return runAgent(x, agent, began)
 }
 
 func (c Config) maxTakeovers() int {

@@ -3,7 +3,6 @@ package steps
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"time"
 
@@ -15,11 +14,12 @@ import (
 // retryPause is the time between two calls that the cluster has not responded to. Each call has retries of its own.
 const retryPause = 250 * time.Millisecond
 
-// Two kinds of errors have similar names here. A refusal is any error that the cluster's rules have decided, such as that the
-// host has lost its lease. An append is "rejected" only if its events are at fault, and then the work can go on.
-
 // runWriter makes the appends of a run, one at a time, and its other requests. It retries each until the cluster responds or
-// the work stops, so steps never see an unknown outcome. This file also classifies the errors, and checks the size of appends.
+// the work stops, so steps never see an unknown outcome. A request has one of three results:
+//
+//   - nil: it has succeeded.
+//   - An error for which [isRejected] is true: its content is at fault, such as an invalid event. The work goes on.
+//   - Any other error, such as a lost lease: the work on the run has stopped.
 type runWriter struct {
 	handle heldRun
 	// ctx ends when the work must stop. Appends use it and not the context of their step, because a step that has
@@ -52,16 +52,15 @@ func (w *runWriter) close() {
 	w.startRecords.take()
 }
 
-// stopped returns why the work must stop, or nil. If the handle's context has ended, it first stops the work with that cause.
+// stopped returns why the work must stop, or nil.
 func (w *runWriter) stopped() error {
 	if why := context.Cause(w.handle.Context()); why != nil {
-		w.stop(why) // Run does this too, but in another goroutine
+		w.stop(why) // Run does this too, but in another goroutine, which may be later
 	}
 	return context.Cause(w.ctx)
 }
 
-// append stores events, all or none, after the buffered start records. If [isRejected] is true for the error, none of
-// the events was stored. After any other error, the work has stopped.
+// append stores events, all or none, after the buffered start records.
 func (w *runWriter) append(events ...event.Event) error { return w.appendIf(w.stopped, events) }
 
 // appendIf is like append, but calls check when no other append can come before this one. An error of check is the result.
@@ -104,7 +103,11 @@ func (w *runWriter) send(events []event.Event) error {
 		} else {
 			_, err = w.handle.Append(ctx, events...)
 		}
-		unsettled = (unsettled || errors.Is(err, client.ErrOutcomeUnknown)) && !isRefusal(err)
+		if isRefusal(err) { // the cluster has decided that nothing was written
+			unsettled = false
+		} else if errors.Is(err, client.ErrOutcomeUnknown) {
+			unsettled = true
+		}
 		return err
 	})
 	if err == nil || isRejected(err) {
@@ -119,7 +122,7 @@ func (w *runWriter) send(events []event.Event) error {
 	return w.stopped()
 }
 
-// request makes a request that is not an append. Its errors are those of append.
+// request makes a request that is not an append.
 func (w *runWriter) request(call func(context.Context) error) error {
 	err := w.retry(call)
 	if err == nil || isRejected(err) {
@@ -140,71 +143,4 @@ func (w *runWriter) retry(call func(context.Context) error) error {
 			return w.stopped()
 		}
 	}
-}
-
-// isTransient reports whether the same call can succeed later.
-func isTransient(err error) bool {
-	// ErrCallInDoubt means that a proxy rejects the creation of a child run for good, although an earlier attempt may have got
-	// through. It comes with ErrOutcomeUnknown, which would be retried below.
-	if isRefusal(err) || errors.Is(err, client.ErrCallInDoubt) {
-		return false
-	}
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code != "" { // without a code, it is a proxy response
-		return p.Status >= http.StatusInternalServerError || p.Status == http.StatusTooManyRequests || p.Status == http.StatusRequestTimeout
-	}
-	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown) || errors.Is(err, client.ErrUpgradePending)
-}
-
-func isRefusal(err error) bool {
-	_, ok := errors.AsType[event.Refusal](err)
-	return ok
-}
-
-// isRejected reports whether the events of an append are at fault, and not the host or the cluster.
-func isRejected(err error) bool {
-	if p, ok := errors.AsType[*client.Problem](err); ok { // status 413 can also come from a reverse proxy with a lower limit
-		return p.Status == http.StatusRequestEntityTooLarge && !errors.Is(err, client.ErrOutcomeUnknown) && !errors.Is(err, client.ErrUnavailable)
-	}
-	return errors.Is(err, event.ErrInvalidEvent) || errors.Is(err, event.ErrTooLarge)
-}
-
-// isLost reports whether the host can never write to the run again.
-func isLost(err error) bool {
-	return errors.Is(err, event.ErrFenced) || errors.Is(err, event.ErrRunEnded) || errors.Is(err, event.ErrRunDeleted)
-}
-
-// checkSize applies the limits of one append. A node can close the connection of a request that is far too large, and
-// the client would then repeat that request for ever.
-func checkSize(events []event.Event) error {
-	total, largest := 0, 0
-	for _, e := range events {
-		limit := event.MaxEventBytes
-		if e.Header.Type == event.TypeToolCallResult {
-			limit = event.MaxResultBytes
-		}
-		if len(e.Raw) > limit {
-			// The error names MaxEventBytes for a result, too. Its higher limit only leaves room for the ids beside the content.
-			return &event.TooLarge{What: "bytes in one event", Limit: event.MaxEventBytes}
-		}
-		total, largest = total+len(e.Raw), max(largest, len(e.Raw))
-	}
-	switch {
-	case len(events) > event.MaxBatchEvents:
-		return &event.TooLarge{What: "events of one step", Limit: event.MaxBatchEvents}
-	case total-largest > event.MaxBatchBytes && (total > event.MaxEventBytes || !takesRuns(events)):
-		// The limit of a batch does not count its largest event. An append that takes the messages of queued runs may exceed
-		// that limit, up to MaxEventBytes in all.
-		return &event.TooLarge{What: "bytes in the events of one step, without the largest", Limit: event.MaxBatchBytes}
-	}
-	return nil
-}
-
-// takesRuns reports whether the events include an [event.TakeRecord]. With such an append, an open run reads its inbox: it takes
-// the messages of the runs that are queued behind it. The append has each of their inputs twice, so it can be large.
-func takesRuns(events []event.Event) bool {
-	return slices.ContainsFunc(events, func(e event.Event) bool {
-		e.Header.Type = event.TypeRaw // event.Takes checks the type in the header, which nothing has filled in
-		_, takes := event.Takes(&e)
-		return takes
-	})
 }

@@ -4,28 +4,23 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/runlog/runlog/event"
 )
 
-// Words of this file:
+// stepCall is one use of a step, such as one call of [Do]. This file decides what it does. For example, a host has died, and the new
+// host's agent comes to these steps:
 //
-//   - A scope is the function that calls a step: the agent, or the function of an outer step.
-//   - A record is an event that stores what has happened to a step, such as its begin or its outcome (a result or a failure).
-//   - A wait is a step that only waits: for a time, a message or a child run. It is parked while it blocks.
-//   - A step is cut off if it has begun and never ended, for example because its host has died.
-//   - A drain is the shutdown of a host, in which running steps can finish and the agent can start no further one.
-
-// stepCall is one call of a step by the agent. It returns the stored outcome if there is one, and otherwise runs the step.
+//	"model#1"   has a stored outcome          it returns that outcome
+//	"charge#1"  has begun and never ended     it was "cut off", and runs again. With [NoRepeat], it fails instead
+//	"mail#1"    has no record                 it runs, once the agent has come to all steps that the dead host has begun
 type stepCall struct {
-	outer     *scope
+	outer     *scope        // the agent, or the function of the step around this one
 	local     string        // the numbered name inside the outer scope, such as "model#2"
 	callID    string        // the id of the model's tool call, if the step is a tool
 	mayRepeat bool          // it may run again after a crash. It is false with NoRepeat
-	waits     bool          // it is a wait
+	waits     bool          // it has no function, and waits for a time, a message or a child run
 	timeout   time.Duration // of each attempt, or of a child. 0: none
 
-	resumed        func()         // lets the scope's other waits return again: see resumes in [stepCall.finish]
+	resumed        func()         // a wait calls it when it blocks: see [stepCall.finish]
 	cancelledAfter func() *string // for the record of a failure; see [scope.watchCancel]. It is nil before the first attempt
 
 	// The following are set by inherit. An "earlier run" has resumed the same interrupt as this run, and has then failed.
@@ -60,15 +55,13 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	if err := x.openSteps.enter(t.outer, t.name()); err != nil {
 		return record{}, err
 	}
-	// The end of a run is delayed while user code still runs. The agent's own function counts as such only until its first step.
-	x.uncountAgent()
+	x.uncountAgent() // the end of the run waits for the agent's own code only until its first step
 	begin := t.startRecord()
 	t.inherit()
 	t.resumed = func() {}
-	// resumes is true for a wait that an earlier host has begun, and that has neither ended nor been cancelled. It may be over
-	// already, and must then return first. So the scope's other waits get no result until this one is parked or has returned.
-	resumes := t.waits && t.history.cutOff() && t.history.outcome == nil && !t.history.cancelled
+	resumes := t.resumesWait()
 	if resumes {
+		// The wait may be over already, and must then return first. So the scope's other waits get no result until it blocks or returns.
 		t.resumed = x.openSteps.resume(t.outer)
 		defer t.resumed()
 	}
@@ -93,6 +86,11 @@ func (t stepCall) finish(ctx context.Context, do body) (record, error) {
 	return t.beginWork(ctx, do, begin, resumes)
 }
 
+// resumesWait reports whether the step is a wait that an earlier host has begun, and that has neither ended nor been cancelled.
+func (t stepCall) resumesWait() bool {
+	return t.waits && t.history.cutOff() && t.history.outcome == nil && !t.history.cancelled
+}
+
 // startRecord returns the record that says that the step has begun.
 func (t stepCall) startRecord() record {
 	// Late says that the scope has failed before this call. Once marks a step with NoRepeat.
@@ -105,25 +103,26 @@ func (t stepCall) startRecord() record {
 	return begin
 }
 
-// beginWork calls do for a step that has no outcome yet. It first waits until the agent has repeated the calls of earlier hosts.
+// beginWork calls do for a step that has no outcome yet, when nothing holds the step back any more.
 func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes bool) (record, error) {
 	x := t.outer.execution
-	err := t.checkTimeout()
-	if err == nil {
-		err = t.catchUp(ctx)
+	if err := t.checkTimeout(); err != nil {
+		return record{}, err
 	}
-	if err == nil && !t.mayRepeat && (t.history.cutOff() || t.history.cutOffEarlier) {
-		// An attempt of a step with NoRepeat has begun and never ended. It may have had its effect.
+	if err := t.catchUp(ctx); err != nil {
+		return record{}, err
+	}
+	if !t.mayRepeat && (t.history.cutOff() || t.history.cutOffEarlier) {
+		// The attempt that was cut off may have had its effect.
 		return t.storeCutOff(begin)
 	}
-	if err == nil && !resumes {
-		// During a drain, admit holds a new step back. Otherwise, if the run has given up its concurrency slots during a wait, admit
-		// takes them back.
-		err = t.outer.admit()
+	if !resumes {
+		// admit blocks while the host drains. If the run has given up its concurrency slots during a wait, admit takes them back.
+		if err := t.outer.admit(); err != nil {
+			return record{}, err
+		}
 	}
 	switch {
-	case err != nil:
-		return record{}, err
 	case x.isCheck:
 		// [Check] only replays a run, and starts no new work. But the agent can cancel this step, as the loser of a race, and go on.
 		return record{}, t.awaitCancel(ctx)
@@ -153,72 +152,4 @@ func (t stepCall) awaitCancel(ctx context.Context) error {
 	case <-t.outer.expiry():
 	}
 	return t.outer.stopped()
-}
-
-// store appends events, and then a record of the step.
-func (t stepCall) store(r record, before ...event.Event) error {
-	if err := t.outer.stopped(); err != nil {
-		return err
-	}
-	return t.outer.execution.store(before, r)
-}
-
-// adopt stores the outcome that the step has had in an earlier run. The call of a tool has its result already.
-func (t stepCall) adopt(begin, r record) (record, error) {
-	// The copy has the value itself, and no reference to a result event (Result). It has no duration and no usage of a model's
-	// tokens, because these belong to the earlier run.
-	r.Step, r.Result, r.TookMs, r.Usage = t.name(), "", nil, nil
-	t.outer.addNotes(r.Notes...)
-	err := t.outer.execution.store(nil, begin, r)
-	if isRejected(err) {
-		return r, nil // a tool's result can be too large for a record. The next host finds it in the earlier run, too
-	}
-	return r, err
-}
-
-// storeCutOff stores that a step was cut off and must not run again. This is not an interrupt of AG-UI, which asks a user.
-func (t stepCall) storeCutOff(begin record) (record, error) {
-	x := t.outer.execution
-	r := record{Step: t.name(), Interrupted: true}
-	var before []event.Event
-	// If only an earlier run has begun the step, this run still needs a start record for it.
-	if !x.journal.history(t.name()).called() {
-		before = append(before, begin.event())
-	}
-	if t.hasResult {
-		return r, t.store(r, before...)
-	}
-	return t.storeFailure(r, before)
-}
-
-// storeFailure stores a failure in one append: the events in before, such as withdrawals, then the result event if the step
-// is a tool, and then the record.
-func (t stepCall) storeFailure(r record, before []event.Event) (record, error) {
-	if r.Error != nil && t.cancelledAfter != nil {
-		r.CancelledAfter = t.cancelledAfter()
-	}
-	if t.callID != "" {
-		mark := "failed"
-		if r.Interrupted {
-			mark = "interrupted"
-		}
-		// failed(true) words the error as the result of a tool, which the model reads.
-		err := t.store(r, append(before, resultEvent(t.callID, r.failed(true).Text, mark))...)
-		if !isRejected(err) { // it is rejected if the call has a result already, or was never made
-			return r, err
-		}
-	}
-	return r, t.store(r, before...)
-}
-
-// storeOutcome stores the outcome of a step that has no function. If the cluster rejects it, that is the step's failure.
-func (t stepCall) storeOutcome(r record) (record, error) {
-	r.Step = t.name()
-	err := t.store(r)
-	if isRejected(err) {
-		// withCode puts the code of the cluster's refusal before its text.
-		r = failureOf(withCode(err)).ofStep(record{Step: t.name()})
-		err = t.store(r)
-	}
-	return r, err
 }

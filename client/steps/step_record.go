@@ -131,6 +131,9 @@ func parseCopied(content []byte, events []json.RawMessage) (*record, error) {
 // name returns the name of the record's step. It is empty if the record is about something else.
 func (r record) name() string { return cmp.Or(r.Step, r.Begin, r.Retry, r.Cancelled) }
 
+// isAboutStep is false for a record about the whole run.
+func (r record) isAboutStep() bool { return r.name() != "" }
+
 // final reports whether the step's own function has succeeded, but its result could not be stored. Such a step must not run
 // again. With By or RunID, the code was only passed on from an inner step or a child.
 func (r record) final() bool {

@@ -38,8 +38,8 @@ func (o *Summarize) check() error {
 	return nil
 }
 
-// storedSummary is the result of a summary's step. It says where the summary's event is. RunID can be another run than this
-// one: a run that retries a failed run takes over its steps, and so its summaries.
+// storedSummary is the result of a summary's step. It says where the summary's event is. That can be in a failed run whose steps
+// this run, its retry, has inherited.
 type storedSummary struct {
 	RunID     event.RunID `json:"runId"`
 	MessageID string      `json:"messageId"`
@@ -49,7 +49,7 @@ type storedSummary struct {
 type summaries struct {
 	*Summarize
 	x      *execution
-	newest *storedSummary
+	newest *storedSummary // nil before the first summary
 }
 
 // summarize repeats the summaries of earlier hosts, writes those that are due, and sets [execution.summarized].
@@ -69,10 +69,10 @@ func summarize(ctx context.Context, root *scope) error {
 		t := stepCall{outer: root, local: summaryPrefix + strconv.Itoa(n), mayRepeat: true}
 		var due *client.NextSummary
 		if !root.history(t.local).called() {
-			// No earlier host has begun summary n, so ask the node whether one is due. If not, the conversation is final. After a
-			// failed read, due is nil too, and the error is returned.
+			// No earlier host has begun summary n, so ask the node whether one is due.
 			branch, err := s.read(mayBegin)
-			if due = branch.NextSummary; due == nil {
+			due = branch.NextSummary
+			if due == nil { // the conversation is final, or the read has failed
 				x.summarized = &branch.Transcript
 				return err
 			}
@@ -108,8 +108,9 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 }
 
 // read returns the conversation in which the newest summary replaces the messages that it covers. If withLimits is true, the
-// node also says whether a further summary is due.
-func (s *summaries) read(withLimits bool) (branch client.SummarizedBranch, err error) {
+// read returns the conversation in which the newest summary replaces the messages that it covers. With askIfDue, the node also
+// says whether a further summary is due.
+func (s *summaries) read(askIfDue bool) (branch client.SummarizedBranch, err error) {
 	// A retry has no input of its own. Its conversation is that of the first run that it continues.
 	run, q := firstRun(s.x.handle.Run()), client.SummaryQuery{View: client.View{Read: client.Read{Linearizable: true}}}
 	switch claimed := s.x.claimed; {
@@ -117,15 +118,14 @@ func (s *summaries) read(withLimits bool) (branch client.SummarizedBranch, err e
 		// This run has stored a summary, so the conversation ends after that event.
 		run, q.AtSummary = s.newest.RunID, s.newest.MessageID
 	case claimed != nil && claimed.Messages != nil:
-		// The response to the host's claim has included the conversation. A node sends it only if no summary is due, so no request
-		// is needed.
+		// The host has got the conversation with the run. A node sends it only if no summary is due, so no request is needed.
 		branch.Transcript = client.Transcript{RunID: run, Offset: 1, Messages: claimed.Messages}
 		return branch, nil
 	default:
 		// The offset 1 includes only RUN_STARTED, which has the user's message.
 		q.At = new(event.Offset(1))
 	}
-	if withLimits {
+	if askIfDue {
 		q.AboveChars, q.KeepChars = s.AboveChars, s.KeepChars
 	}
 	err = s.x.writer.retry(func(ctx context.Context) (err error) {

@@ -10,17 +10,17 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file polls the cluster for what the steps of a run wait for: messages, and the ends of children. A "call" is the request
-// that has created a child, and the cluster knows it by a key.
+// This file keeps one long poll open for all that the steps of a run wait for: a message in its inbox, and the ends of its
+// children. For example, the open request asks for child A, and the agent calls child B. The request then no longer covers all
+// waits, so one for A and B replaces it.
 
-// watchFor is how long a node may hold one request for messages and calls. A node that hangs delays them by this time.
+// watchFor is how long a node may hold one request. A node that hangs delays the waits by this time.
 const watchFor = 10 * time.Second
 
-// messageKey stands for a message among the keys of calls.
+// messageKey stands for a message in a list whose other keys name children.
 const messageKey = ""
 
-// waitPoller keeps one long poll open for all waits of an execution, which is one host's work on one run. Only the [waiter]
-// uses it: the goroutine that ends these waits.
+// waitPoller belongs to the [waiter], the goroutine that ends the waits of a run. No other goroutine calls it.
 type waitPoller struct {
 	x        *execution
 	requests sync.WaitGroup
@@ -33,8 +33,8 @@ type waitPoller struct {
 	uncoveredSince time.Time // since when the request does not cover some wait; zero if it covers all
 }
 
-// cover makes the long poll cover all awaited messages and children. It returns the time after which it must be called again.
-// If nothing is left to do, that is clockCheck, the interval at which the waiter checks the clock anyway.
+// cover makes the long poll cover all that is awaited. It returns the time after which it must be called again. If nothing is left
+// to do, that is clockCheck, the waiter's regular interval.
 func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 	keys := awaited.Calls
 	if awaited.Message {
@@ -48,8 +48,7 @@ func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 		p.uncoveredSince = time.Time{}
 		return clockCheck
 	}
-	// Wait for settleFor, a few milliseconds, before a new request. Often the agent soon calls more children, or the host
-	// releases the waiting run.
+	// Delay the new request for a few milliseconds. Often the agent soon calls more children, or the host releases the waiting run.
 	if p.uncoveredSince.IsZero() {
 		p.uncoveredSince = time.Now()
 	}
@@ -60,6 +59,7 @@ func (p *waitPoller) cover(awaited client.Awaited) time.Duration {
 	return clockCheck
 }
 
+// replaceRequest cancels the open request, and begins one for keys.
 func (p *waitPoller) replaceRequest(awaited client.Awaited, keys []string) {
 	p.cancel()
 	ctx, cancel := context.WithCancel(p.x.writer.ctx)
@@ -82,9 +82,10 @@ func (p *waitPoller) poll(ctx context.Context, awaited client.Awaited) {
 	arrived, err := x.handle.Await(ctx, awaited, watchFor)
 	switch {
 	case err == nil:
-		// The response does not say when a message has come. So it counts as having come now, which is clock.after(0).
-		x.openSteps.recordArrivals(arrived, x.clock.after(0))
-	case ctx.Err() != nil:
+		// The response does not say when a message has come, so it counts as having come now.
+		now := x.clock.after(0)
+		x.openSteps.recordArrivals(arrived, now)
+	case ctx.Err() != nil: // the request was replaced, or is not needed any more
 	case isTransient(err):
 		_ = sleep.For(ctx, retryPause)
 	default:

@@ -1,9 +1,7 @@
 package stepstest
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -22,28 +20,14 @@ type difference struct{ text, advice string }
 
 // difference returns nil if there is none.
 func (c comparison) difference() *difference {
-	// cutOff has the steps that the crash has cut off.
 	if slices.ContainsFunc(c.got.cutOff, c.got.isCutOffForGood) {
 		// The crash has cut off a step with NoRepeat. That step fails, so the runs may differ.
-		return c.afterInterruption()
+		return c.inEffectsOfCutOffSteps()
 	}
 	if text := c.inRuns(); text != "" {
 		return &difference{text: text}
 	}
 	return c.inEffects()
-}
-
-// afterInterruption compares the trials after the crash has cut off a step with NoRepeat. It only checks that the effects of
-// that step have not happened more often than in want.
-func (c comparison) afterInterruption() *difference {
-	for _, e := range c.got.effects {
-		// e.during has the steps whose functions ran at the time of the effect.
-		if slices.ContainsFunc(e.during, c.got.isCutOffForGood) && len(c.got.keysOf(e.name)) > len(c.want.keysOf(e.name)) {
-			return &difference{c.counts(e.name, e.line), "The crash has interrupted a step with NoRepeat, and the agent has done " +
-				"its work again. Nobody knows whether such a step had its effect."}
-		}
-	}
-	return nil
 }
 
 // inRuns pairs the runs of both trials by their names (who), and describes the first difference. It returns "" if there is none.
@@ -57,8 +41,7 @@ func (c comparison) inRuns() string {
 		switch text := c.inRun(left[at], want); {
 		case text == "":
 			left = slices.Delete(left, at, at+1)
-		// Only the first run has no name.
-		case want.who == "":
+		case want.who == "": // the first run, which has no name
 			return text
 		default:
 			return fmt.Sprintf("In %s: %s", cut(want.who), text)
@@ -81,8 +64,8 @@ func (c comparison) inRun(got, want runReport) string {
 		}
 		return c.but("The result"+path+" is", show(value), show(other))
 	}
-	// parallel says that the messages of a run have no fixed order.
-	if text := c.inTranscript(got.transcript, want.transcript, got.parallel || want.parallel); text != "" {
+	anyOrder := got.parallel || want.parallel // steps in goroutines write their messages in no fixed order
+	if text := c.inTranscript(got.transcript, want.transcript, anyOrder); text != "" {
 		return text
 	}
 	if !slices.Equal(got.interrupts, want.interrupts) {
@@ -119,104 +102,7 @@ func (c comparison) inTranscript(got, want []string, anyOrder bool) string {
 	return ""
 }
 
-func (c comparison) inEffects() *difference {
-	compared := map[string]bool{}
-	for _, e := range slices.Concat(c.want.effects, c.got.effects) {
-		if compared[e.name] {
-			continue
-		}
-		compared[e.name] = true
-		got, want := c.got.keysOf(e.name), c.want.keysOf(e.name)
-		switch {
-		case len(got) > len(want) && c.got.crash != nil:
-			// The effect has happened more often after the crash, so the new host has repeated it.
-			line, advice := c.got.explainRepeat(e.name)
-			return &difference{c.counts(e.name, line), advice}
-		case len(got) != len(want):
-			return &difference{text: c.counts(e.name, e.line)}
-		case !slices.Equal(got, want) && c.again != nil && slices.Equal(want, c.again.keysOf(e.name)):
-			// Only the keys differ. That counts if both trials without a crash agree on them, because they are random otherwise.
-			// The message names the line of the call in the user's program: that from got, if it has one.
-			subject := fmt.Sprintf("The effect %q%s has the key", e.name, cmp.Or(c.got.effects.named(e.name).line(), e.line))
-			return &difference{text: c.but(subject, show(without(got, want)[0]), show(without(want, got)[0]))}
-		}
-	}
-	return nil
-}
-
-// keysOf returns the sorted keys of an effect. It masks the ids in them, which are new in each trial, so that two trials can
-// share them.
-func (r *report) keysOf(name string) []string {
-	keys := r.effects.named(name).keys()
-	for i, key := range keys {
-		keys[i] = r.mask.Replace(key)
-	}
-	slices.Sort(keys)
-	return keys
-}
-
-// counts says how often an effect has happened in each trial.
-func (c comparison) counts(name string, at line) string {
-	times := func(r *report) string {
-		if n := len(r.keysOf(name)); n != 1 {
-			return fmt.Sprint(n, " times")
-		}
-		return "1 time"
-	}
-	return c.but(fmt.Sprintf("The effect %q%s happens", name, at), times(c.got), times(c.want))
-}
-
 // but makes a sentence such as "The status is failed, but completed without a crash."
 func (c comparison) but(subject, got, want string) string {
 	return fmt.Sprintf("%s %s, but %s %s.", subject, cut(got), cut(want), c.there)
-}
-
-// firstChange returns the path of the first field in which two unequal JSON values differ, and both its values.
-func firstChange(got, want any) (path string, value, other any) {
-	inside := func(step string, got, want any) (string, any, any) {
-		path, value, other := firstChange(got, want)
-		return step + path, value, other
-	}
-	switch got := got.(type) {
-	case map[string]any:
-		want, _ := want.(map[string]any)
-		for _, name := range slices.Sorted(maps.Keys(want)) {
-			if !reflect.DeepEqual(got[name], want[name]) {
-				return inside("."+name, got[name], want[name])
-			}
-		}
-	case []any:
-		want, _ := want.([]any)
-		for at := range min(len(got), len(want)) {
-			if !reflect.DeepEqual(got[at], want[at]) {
-				return inside(fmt.Sprintf("[%d]", at), got[at], want[at])
-			}
-		}
-	}
-	return "", got, want
-}
-
-// without returns values minus others, as multisets: [a a b] without [a] is [a b].
-func without(values, others []string) (left []string) {
-	counts := map[string]int{}
-	for _, other := range others {
-		counts[other]++
-	}
-	for _, v := range values {
-		if counts[v]--; counts[v] < 0 {
-			left = append(left, v)
-		}
-	}
-	return left
-}
-
-// maxShown is the most characters that a message shows of one value.
-const maxShown = 300
-
-// cut keeps both ends of a text, because texts often differ at their end.
-func cut(text string) string {
-	if all := []rune(text); len(all) > maxShown {
-		return string(all[:maxShown/2]) + "…" + string(all[len(all)-maxShown/2:])
-	}
-	return text
 }

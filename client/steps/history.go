@@ -1,29 +1,23 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// This file gives an agent the conversation before its run ([History]) and the creator of the run ([CreatedBy]). It also
-// lets the agent end its run with an interrupt ([Interrupt]).
+// This file gives an agent the conversation before its run ([History]) and the creator of the run ([CreatedBy]).
 
 // Conversation is what came before the agent's work.
 type Conversation struct {
 	// Messages are those of the run's branch, up to the user's message. They have no replies that the user has
 	// replaced, and nothing that a host of this run has written.
 	Messages []client.Message
-	// Interrupts are those of the earlier runs of the branch, with their decisions. The field ToolCall is set only in those that
-	// this run has resolved. Take the arguments of an approved call from there, because later runs can change Messages.
+	// Interrupts are those of the earlier runs of the branch, with their decisions. Only the interrupts that this run has resolved
+	// have their field ToolCall set. Take the arguments of an approved call from there, because later runs can change Messages.
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
 	Input json.RawMessage
@@ -48,9 +42,9 @@ func History(ctx context.Context) (c Conversation, err error) {
 		return c, err
 	}
 	x := s.execution
-	// Count as an open step without a name, so that the run does not leave its host during the read.
-	if x.openSteps.enter(s, "") == nil {
-		defer x.openSteps.exit(s, "")
+	// Count as an open step, so that the run does not leave its host during the read.
+	if x.openSteps.enter(s, unnamedStep) == nil {
+		defer x.openSteps.exit(s, unnamedStep)
 	}
 	err = x.writer.retry(func(ctx context.Context) (err error) {
 		c, err = readConversation(ctx, x.handle.Client(), x.handle.Run(), x.claimed, x.summarized)
@@ -59,21 +53,26 @@ func History(ctx context.Context) (c Conversation, err error) {
 	if err != nil {
 		return c, err
 	}
-	// An earlier run may have resumed the same interrupt, begun the approved tools, and then failed. Add the results of those
-	// tools that the branch lacks (tool.Result). tool.Answered says that the branch has a result already.
+	// An earlier run may have resumed the same interrupt, begun the approved tools, and then failed.
 	for _, tool := range x.earlier.tools {
-		// own is what this run's records say about the tool's step. "#1" selects the first step with that name. An outcome
-		// "interrupted" without a start record is from an older version of this package. Programs for that version take the
-		// result from Tool, so the call goes into CutOff.
-		own := x.journal.history(toolPrefix + escape(tool.ToolCallID) + "#1")
-		if !tool.Answered && own.begins == 0 && own.outcome != nil && own.outcome.Interrupted {
+		if !tool.Answered && x.journal.isLegacyCutOff(tool.ToolCallID) { // Answered: the branch has a result for the call
 			c.CutOff = append(c.CutOff, tool.ToolCallID)
-		} else if tool.Result != nil {
+		} else if tool.Result != nil { // the tool has finished, but the branch lacks its result
 			c.addResult(tool)
 		}
 	}
 	slices.Sort(c.CutOff)
 	return c, nil
+}
+
+// unnamedStep is the name under which a function that is no step keeps the run on its host.
+const unnamedStep = ""
+
+// isLegacyCutOff reports whether an older version of this package has given a call the outcome "interrupted". Only that version has
+// stored no start record for it. Programs for that version take the result from [Tool].
+func (j *journal) isLegacyCutOff(callID string) bool {
+	tool := j.history(toolPrefix + escape(callID) + "#1") // the first step for that call
+	return tool.begins == 0 && tool.outcome != nil && tool.outcome.Interrupted
 }
 
 // addResult puts the result of an earlier tool behind its call, and behind the results that follow the call.
@@ -159,66 +158,4 @@ func CreatedBy(ctx context.Context) event.Creator {
 		return event.Creator{}
 	}
 	return s.execution.createdBy
-}
-
-// Question is something that the agent asks the user: an interrupt of AG-UI.
-type Question struct {
-	ID         string `json:"id"`     // required
-	Reason     string `json:"reason"` // empty means "input_required"
-	Message    string `json:"message,omitempty"`
-	ToolCallID string `json:"toolCallId,omitempty"` // the call that needs an approval
-	// ExpiresAt is the time after which the interrupt can only be cancelled. The zero value means never.
-	ExpiresAt time.Time `json:"expiresAt,omitzero"`
-	// NeedsWrite lets only a credential with the verb write on the thread resolve it. Others can only cancel the interrupt.
-	// Without it, the user who asks for a refund can also approve it.
-	NeedsWrite bool `json:"-"`
-	// Expects is empty or "approval". With "approval", the cluster rejects a resolved decision unless the field approved of its
-	// payload is a boolean. If the cluster's feature level is below [event.LevelLifetimes] (13), [Interrupt] then returns
-	// [client.ErrUpgradePending].
-	Expects string `json:"-"`
-}
-
-// Interrupt makes the run end with the status waiting when the agent has returned. It does not stop the agent. The
-// next run of the thread finds the decision in its [History].
-func Interrupt(ctx context.Context, q Question) error {
-	s, err := scopeOf(ctx)
-	if err != nil {
-		return err
-	}
-	if q.ID == "" {
-		return errors.New("steps: an interrupt needs an id")
-	}
-	if q.Expects != "" && q.Expects != "approval" {
-		return fmt.Errorf(`steps: the interrupt %s can expect only "approval", not %q`, q.ID, q.Expects)
-	}
-	// Count as an open step without a name, so that the run does not leave its host during this call.
-	if err := s.execution.openSteps.enter(s, ""); err != nil {
-		return err
-	}
-	defer s.execution.openSteps.exit(s, "")
-	q.Reason, q.ExpiresAt = cmp.Or(q.Reason, "input_required"), s.execution.clock.expiry(q.ExpiresAt)
-	interrupt := struct {
-		Question
-		Metadata fields `json:"metadata,omitempty"`
-	}{q, fields{}}
-	if q.NeedsWrite {
-		if err := s.execution.requireLevel(event.LevelRetries, "an interrupt that needs write"); err != nil {
-			return err
-		}
-		interrupt.Metadata[event.NeedsKey] = "write"
-	}
-	if q.Expects != "" {
-		if err := s.execution.requireLevel(event.LevelLifetimes, "an interrupt that expects an approval"); err != nil {
-			return err
-		}
-		interrupt.Metadata[event.ExpectsKey] = q.Expects
-	}
-	raw, err := rawjson.Marshal(interrupt)
-	if err != nil {
-		return fmt.Errorf("steps: the interrupt %s: %w", q.ID, err)
-	}
-	// A note is an addition to the run's RUN_FINISHED. The records of the steps around this call keep it, too. So the interrupt
-	// survives if a new host skips these steps.
-	s.addNotes(note{Interrupt: raw})
-	return nil
 }
