@@ -1,20 +1,15 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptrace"
-	"strconv"
-	"strings"
 	"time"
-
-	"github.com/runlog/runlog/event"
 )
 
-// This file makes one attempt of a call at one server: it builds the HTTP request, limits its time, and reads the response.
+// This file makes one attempt of a call at one server: it sends the HTTP request, limits its time, and reads the response.
 // A server is given by its index in servers.all.
 
 // errSilent is the error of an attempt whose server has sent nothing in time, or that was aborted because the server
@@ -29,13 +24,15 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 	defer cancel(nil)
 	watchdog := time.AfterFunc(timeout, func() { cancel(errSilent) })
 	defer watchdog.Stop()
-	// Register the attempt until it ends, so that the client can abort it when it finds that this server hangs. There is one list
-	// for long polls that the server may still hold back, and one for requests that are safe to send twice (repeatable).
-	if r.isLongPoll && r.remainingWait() > 0 {
-		defer s.longPolls.Add(server, func() { cancel(errSilent) })()
+	// The client aborts these two kinds of attempt when it finds that this server hangs.
+	abort := func() { cancel(errSilent) }
+	if r.isLongPoll && r.remainingWait() > 0 { // the server may still hold its response back
+		unregister := s.longPolls.Add(server, abort)
+		defer unregister()
 	}
-	if r.repeatable {
-		defer s.retryable.Add(server, func() { cancel(errSilent) })()
+	if r.repeatable { // it is safe to send twice
+		unregister := s.retryable.Add(server, abort)
+		defer unregister()
 	}
 	connections := 0
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -54,11 +51,17 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 		return nil, &failure{err: silentOr(ctx, err), ambiguous: connections > 0}
 	}
 	defer resp.Body.Close()
-	// From here on, each arrival of data restarts the watchdog, with the time s.defaultAttemptTimeout.
+	// From here on, each arrival of data restarts the watchdog.
 	resp.Body = watchedBody{&idleTimeoutReader{r: resp.Body, timer: watchdog, d: s.defaultAttemptTimeout}, resp.Body}
 	// net/http itself retries a request with an Idempotency-Key when a connection ends.
 	resent := connections > 1 && r.header.Get("Idempotency-Key") != ""
 	return s.readResponse(ctx, r, resp, resent)
+}
+
+// watchedBody is a response body that restarts a timer whenever data arrives.
+type watchedBody struct {
+	io.Reader
+	io.Closer
 }
 
 // readResponse returns the result of an attempt whose response has begun.
@@ -81,6 +84,25 @@ func (s *servers) readResponse(ctx context.Context, r *call, resp *http.Response
 	return &response{status: resp.StatusCode, header: resp.Header, body: body, repeated: resent}, nil
 }
 
+// recordResponse records a response, whose error can be nil. The first one that comes from a node, and not from a proxy, sets
+// s.reached: it shows that the address is right.
+func (s *servers) recordResponse(err error) {
+	if err == nil {
+		s.successes.extend() // for how long nodes have kept responding with success
+	}
+	if !s.reached.Load() && asProxyResponse(err) == nil {
+		s.reached.Store(true)
+	}
+}
+
+// silentOr returns errSilent if the watchdog ended the attempt. Otherwise it returns err.
+func silentOr(ctx context.Context, err error) error {
+	if errors.Is(context.Cause(ctx), errSilent) {
+		return errSilent
+	}
+	return err
+}
+
 // tryFirstAttempt sends the first attempt of an append through an open append stream, instead of a request of its own. n is the
 // number of earlier attempts. Both results are nil if it has sent nothing.
 func (s *servers) tryFirstAttempt(ctx context.Context, n int, r *call, timeout time.Duration) (*response, *failure) {
@@ -101,83 +123,3 @@ func (s *servers) attemptTimeout(r *call, left time.Duration) time.Duration {
 
 // transferTime is the extra time for a request of this size: one second per MiB.
 func transferTime(size int) time.Duration { return time.Duration(size) * time.Second >> 20 }
-
-// recordResponse records a response, whose error can be nil. The first one that comes from a node, and not from a proxy, sets
-// s.reached: it shows that the address is right.
-func (s *servers) recordResponse(err error) {
-	if err == nil {
-		s.successes.extend() // for how long nodes have kept responding with success
-	}
-	if !s.reached.Load() && asProxyResponse(err) == nil {
-		s.reached.Store(true)
-	}
-}
-
-// announceTimeout tells the node how long the attempt lasts. If the bucket of the archive hangs, the node then says so
-// in time. The header has whole seconds. The timeout is rounded to tenths, and then down: 4.9 s gives 4, and 4.95 s gives 5.
-func announceTimeout(req *http.Request, timeout time.Duration) {
-	if timeout >= time.Second {
-		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(timeout.Round(time.Second/10)/time.Second)))
-	}
-}
-
-// silentOr returns errSilent if the watchdog ended the attempt. Otherwise it returns err.
-func silentOr(ctx context.Context, err error) error {
-	if errors.Is(context.Cause(ctx), errSilent) {
-		return errSilent
-	}
-	return err
-}
-
-// watchedBody is a response body that restarts a timer whenever data arrives.
-type watchedBody struct {
-	io.Reader
-	io.Closer
-}
-
-// request builds the HTTP request for one attempt of a call at a server.
-func (s *servers) request(ctx context.Context, server uint32, r *call) (*http.Request, error) {
-	u := s.all[server].String() + r.path
-	// Reads get the token of this client's newest write as a further parameter, so that they see that write.
-	if q := s.ownWrites.query(r); len(q) > 0 {
-		u += "?" + q.Encode()
-	}
-	body := r.body
-	if r.encode != nil {
-		var err error
-		if body, err = r.encode(); err != nil {
-			return nil, err
-		}
-	}
-	req, err := http.NewRequestWithContext(ctx, r.method, u, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	s.setHeaders(req, r)
-	if body == nil {
-		req.Body, req.GetBody = http.NoBody, nil
-	} else if req.Header.Get("Content-Type") == "" {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	return req, nil
-}
-
-// setHeaders sets the headers that do not depend on the body.
-func (s *servers) setHeaders(req *http.Request, r *call) {
-	for name, values := range r.header {
-		req.Header[name] = values
-	}
-	req.Header.Set("Runlog-Client-Level", strconv.Itoa(int(event.LevelCurrent)))
-	if r.sendsClock {
-		req.Header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))
-	}
-	if strings.Contains(r.path, "%2F") { // some proxies decode the "/" of an id
-		req.Header.Set("Runlog-Path", r.path)
-	}
-	if s.authorization != "" {
-		req.Header.Set("Authorization", s.authorization)
-	}
-	if req.Header.Get("Accept") == "" {
-		req.Header.Set("Accept", "application/json")
-	}
-}
