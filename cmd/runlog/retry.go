@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
@@ -15,9 +14,6 @@ import (
 
 // retryCmd continues runs that have failed, or are lost because no host took them over in time. A retry is a new run, which keeps
 // the finished steps of the old one. A child is a run that another run, its caller, has created.
-//
-// A retry "keeps" a failure if the log cannot tell whether the agent has handled it: that step stays failed, and does not run
-// again. A forced retry "passes" the later runs of the thread that have done nothing: it continues without their messages.
 //
 // No filter comes from the environment or from a file, so only the command line decides which runs go on.
 type retryCmd struct {
@@ -30,19 +26,6 @@ type retryCmd struct {
 	Force     bool    `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results, except those after --from. Also pass later runs that have done nothing." env:"-" file:"-"`
 	RetryKept bool    `help:"Also try the failed steps again that may have lost a race, or may have been handled. Without it, the output names them." env:"-" file:"-"`
 	Output    string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
-}
-
-// retryResult is the result of the command for one run. Passed has the later runs of the thread that a forced retry has passed.
-// Kept has the steps whose failures the retry keeps.
-type retryResult struct {
-	RunID event.RunID `json:"runId"`
-	// Outcome is "retried", "exists" (the run had a retry already), "refused", or "selected" (with --dry-run).
-	Outcome string           `json:"outcome"`
-	Retry   event.RunID      `json:"retryRunId,omitempty"`
-	Passed  []event.RunID    `json:"passedRunIds,omitempty"`
-	Kept    *event.StepNames `json:"keptFailures,omitempty"`
-	Reason  string           `json:"reason,omitempty"`
-	Detail  string           `json:"detail,omitempty"`
 }
 
 // Run retries the runs one after another. A refusal is a failure only for a run that the user has named.
@@ -85,9 +68,10 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		counts[r.Outcome]++
 	}
 	if filtered && !c.DryRun {
-		fmt.Fprintf(t.Err, "%s: %d retried, %d retried before, %d refused.\n", cli.Plural(uint64(len(ids)), "run"), counts["retried"], counts["exists"], counts["refused"])
+		fmt.Fprintf(t.Err, "%s: %d retried, %d retried before, %d refused.\n", cli.Plural(uint64(len(ids)), "run"),
+			counts[outcomeRetried], counts[outcomeExists], counts[outcomeRefused])
 	}
-	if !filtered && counts["refused"] > 0 {
+	if !filtered && counts[outcomeRefused] > 0 {
 		return cli.ErrReported
 	}
 	return nil
@@ -103,21 +87,19 @@ func (c *retryCmd) query() event.RunQuery {
 // the first retry, so a retry that fails at once is not retried again.
 func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Terminal) ([]event.RunID, error) {
 	var runs []event.Run
-	// continued has the runs whose retry is in these lists, and so is failed or lost, too. Only the last run of such a chain is
-	// retried.
-	continued := map[event.RunID]bool{}
+	// hasFailedRetry has the runs whose retry is failed or lost, too. Only the last run of such a chain is retried.
+	hasFailedRetry := map[event.RunID]bool{}
 	for _, status := range []event.Status{event.StatusFailed, event.StatusLost} {
-		q := c.query()
-		q.Status, q.Limit = cmp.Or(q.Status, status), event.MaxRunLimit
-		// --status names the other one of the two.
-		if q.Status != status {
+		if c.Status != "" && c.Status != status {
 			continue
 		}
+		q := c.query()
+		q.Status, q.Limit = status, event.MaxRunLimit
 		for run, err := range cl.RunsWith(ctx, q, cli.Latest) { // a linearizable read
 			if err != nil {
 				return nil, err
 			}
-			continued[run.RetryOf] = true
+			hasFailedRetry[run.RetryOf] = true
 			// The retry of a caller continues its children. So children are selected only with --caller.
 			if run.CallerRunID == "" || c.Caller != "" {
 				runs = append(runs, event.Run{RunID: run.RunID, StartedAt: run.StartedAt})
@@ -127,7 +109,7 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 	slices.SortStableFunc(runs, func(a, b event.Run) int { return cmp.Compare(a.StartedAt, b.StartedAt) })
 	var ids []event.RunID
 	for _, run := range runs {
-		if !continued[run.RunID] {
+		if !hasFailedRetry[run.RunID] {
 			ids = append(ids, run.RunID)
 		}
 	}
@@ -138,22 +120,23 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 // the cluster has not decided about the run.
 func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID) (retryResult, error) {
 	if c.DryRun {
-		return retryResult{RunID: id, Outcome: "selected"}, nil
+		return retryResult{RunID: id, Outcome: outcomeSelected}, nil
 	}
 	run, err := c.send(ctx, cl, id)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok {
-		return retryResult{RunID: id, Outcome: "refused", Reason: string(refusal.Reason), Detail: refusal.Error()}, nil
+		return retryResult{RunID: id, Outcome: outcomeRefused, Reason: string(refusal.Reason), Detail: refusal.Error()}, nil
 	}
 	if refusal, ok := errors.AsType[event.Refusal](err); ok {
-		return retryResult{RunID: id, Outcome: "refused", Reason: refusal.Code(), Detail: refusal.Error()}, nil
+		return retryResult{RunID: id, Outcome: outcomeRefused, Reason: refusal.Code(), Detail: refusal.Error()}, nil
 	}
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "forbidden" {
-		return retryResult{RunID: id, Outcome: "refused", Reason: p.Code, Detail: p.Error()}, nil
+		return retryResult{RunID: id, Outcome: outcomeRefused, Reason: p.Code, Detail: p.Error()}, nil
 	}
+	outcome := outcomeExists
 	if run.Created {
-		return retryResult{RunID: id, Outcome: "retried", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
+		outcome = outcomeRetried
 	}
-	return retryResult{RunID: id, Outcome: "exists", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
+	return retryResult{RunID: id, Outcome: outcome, Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
 }
 
 func (c *retryCmd) send(ctx context.Context, cl *client.Client, id event.RunID) (client.CreatedRun, error) {
@@ -166,37 +149,4 @@ func (c *retryCmd) send(ctx context.Context, cl *client.Client, id event.RunID) 
 		return cl.ForceRetry(ctx, id)
 	}
 	return cl.Retry(ctx, id)
-}
-
-func (c *retryCmd) print(t *cli.Terminal, r retryResult) error {
-	if c.Output == "json" {
-		return cli.PrintJSONLine(t.Out, r)
-	}
-	line := string(r.RunID)
-	switch r.Outcome {
-	case "retried":
-		line += ": retried as " + string(r.Retry)
-	case "exists":
-		line += ": was retried before as " + string(r.Retry)
-	case "refused":
-		line += ": refused: " + r.Detail
-	}
-	text := cli.OneLine(line)
-	for _, id := range r.Passed {
-		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key"
-	}
-	if r.Kept != nil {
-		text += "\n  " + keptLine(r.Kept, r.Retry)
-	}
-	_, err := fmt.Fprintln(t.Out, text)
-	return err
-}
-
-// keptLine names the failures that a retry keeps. A credential without write gets only their number.
-func keptLine(kept *event.StepNames, retry event.RunID) string {
-	line := "keeps " + cli.Plural(uint64(len(kept.Names)+kept.Omitted), "failure")
-	if len(kept.Names) > 0 {
-		line += " (" + cli.OneLine(strings.Join(kept.Names, ", ")) + ")"
-	}
-	return line + ": if that ends the retry, run runlog retry " + cli.OneLine(string(retry)) + " --retry-kept"
 }

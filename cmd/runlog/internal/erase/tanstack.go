@@ -75,19 +75,25 @@ func (j *Job) deletePointers(ctx context.Context, interrupts event.StreamName, p
 	}
 	for _, c := range changes {
 		for _, n := range []storeName{{source.store, kindInterrupt, c.InterruptID}, {source.store, kindInterruptsOfRun, c.Created.RunID}} {
-			if pointers[n] == "" {
+			pointer, exists := pointers[n]
+			if !exists {
 				continue
 			}
-			thread, err := readValues[string](ctx, j, pointers[n])
-			if len(thread) > 0 && thread[0] == source.id { // another thread can have an interrupt with the same id
-				err = j.Client.DeleteStream(ctx, pointers[n])
-			}
-			if err != nil {
+			if err := j.deletePointerTo(ctx, source.id, pointer); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// deletePointerTo deletes a pointer if it leads to this thread. Another thread can have an interrupt with the same id.
+func (j *Job) deletePointerTo(ctx context.Context, threadID string, pointer event.StreamName) error {
+	targets, err := readValues[string](ctx, j, pointer)
+	if len(targets) > 0 && targets[0] == threadID {
+		return j.Client.DeleteStream(ctx, pointer)
+	}
+	return err
 }
 
 // readValues returns those messages of a stream that have the form of T. A deleted stream has none.
@@ -110,12 +116,19 @@ func readValues[T any](ctx context.Context, j *Job, name event.StreamName) (valu
 // chat is another user's, and the erasure counts as incomplete.
 func (j *Job) reportNamesakes(ctx context.Context, tenant string, names []event.StreamName, report *Report) {
 	text := fmt.Sprintf("the store %q keeps %s. Unless that is another tenant, also erase the prefix %q", tenant, listOf(names), tenant+j.Prefix)
-	// The loop only asks whether there is any thread. A list that fails counts as an empty one.
+	if j.hasThreads(ctx, tenant) {
+		report.warn("For TanStack AI, %s.", text)
+	} else {
+		report.addNotReached("for TanStack AI, %s", text)
+	}
+}
+
+// hasThreads reports whether the id of any thread begins with tenant. It is false if the list cannot be read.
+func (j *Job) hasThreads(ctx context.Context, tenant string) bool {
 	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1, Read: client.Read{Linearizable: true}}) {
 		if err == nil {
-			report.warn("For TanStack AI, %s.", text)
-			return
+			return true
 		}
 	}
-	report.addNotReached("for TanStack AI, %s", text)
+	return false
 }
