@@ -55,7 +55,7 @@ type StreamVersion struct {
 	Closed     bool
 }
 
-// Kind returns the command's number.
+// Kind returns the command's number. With If-None-Match it has another one, because its layout is longer.
 func (c *Conditional) Kind() Kind {
 	if c.If.Unless != nil {
 		return KindExcluding
@@ -121,31 +121,36 @@ func decodeConditional(w *wireDecoder) Command {
 // init completes the rows of both conditional kinds. Their functions read the table of kinds, so naming them in the table
 // would be an initialization cycle.
 func init() {
-	row := &kinds[KindConditional]
-	row.decode = decodeConditional
-	// A node with a full disk rejects commands that add data, unless finishes returns true: see [Grows]. Here it returns true
-	// if the node would accept the inner command.
-	row.finishes = func(c Command) bool { return !Grows(AppendCommand(nil, c.(*Conditional).Command)) }
-	// repeatable says whether the command may be proposed again after an unknown outcome. The first attempt may have made the
-	// condition false. That does no harm to an append with a producer, because Apply checks no condition for its duplicate.
-	row.repeatable = func(c Command) bool {
-		inner := c.(*Conditional).Command
-		return (inner.Kind() == KindAppendStream || inner.Kind() == KindAppendRunStream) && Repeatable(inner)
+	conditional, excluding := &kinds[KindConditional], &kinds[KindExcluding]
+	conditional.decode, excluding.decode = decodeConditional, decodeExcluding
+	conditional.repeatable, excluding.repeatable = isConditionalRepeatable, isExcludingRepeatable
+	conditional.finishes, excluding.finishes = addsNoData, addsNoData
+	conditional.cost, excluding.cost = innerCost, innerCost
+}
+
+// isConditionalRepeatable reports whether the command may be proposed again after an unknown outcome. The first attempt may have
+// made the condition false. That does no harm to an append with a producer, because Apply checks no condition for its duplicate.
+func isConditionalRepeatable(c Command) bool {
+	inner := c.(*Conditional).Command
+	return (inner.Kind() == KindAppendStream || inner.Kind() == KindAppendRunStream) && Repeatable(inner)
+}
+
+// isExcludingRepeatable is the same with If-None-Match. The first attempt can create the run or stream, so that the retry is
+// refused. That misleads no caller: after such a retry, package raftlog reports an unknown outcome instead of the refusal.
+func isExcludingRepeatable(c Command) bool { return Repeatable(c.(*Conditional).Command) }
+
+// addsNoData reports whether a node with a full disk would accept the inner command: see [Grows].
+func addsNoData(c Command) bool { return !Grows(AppendCommand(nil, c.(*Conditional).Command)) }
+
+// innerCost returns what the inner command adds to the [Cost] of a conditional one.
+func innerCost(_ int, decode func() Command) int {
+	c, ok := decode().(*Conditional)
+	if !ok {
+		return 0
 	}
-	row.cost = func(_ int, decode func() Command) int {
-		c, ok := decode().(*Conditional)
-		if !ok {
-			return 0
-		}
-		inner := AppendCommand(nil, c.Command)
-		// [Cost] has already counted twice the size of the outer command, which contains the inner one.
-		return Cost(inner) - 2*len(inner)
-	}
-	excluding := &kinds[KindExcluding]
-	excluding.decode, excluding.finishes, excluding.cost = decodeExcluding, row.finishes, row.cost
-	// The first attempt can create the run or stream, so that If-None-Match then refuses the retry. That misleads no caller:
-	// after such a retry, package raftlog reports an unknown outcome instead of the refusal.
-	excluding.repeatable = func(c Command) bool { return Repeatable(c.(*Conditional).Command) }
+	inner := AppendCommand(nil, c.Command)
+	// [Cost] has already counted twice the size of the outer command, which contains the inner one.
+	return Cost(inner) - 2*len(inner)
 }
 
 // CodePreconditionFailed is the code of [PreconditionFailed].

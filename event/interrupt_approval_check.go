@@ -6,21 +6,14 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A person approves one tool call with its arguments. Later events could replace that call, or reuse its id, so that the
-// approval would count for another call. This file has what nodes and Apply need to prevent that.
-//
-// A run brings its decisions on interrupts in its RUN_STARTED. The list input.resume has one entry for each, such as
-// {"interruptId":"i1","status":"resolved","payload":{"approved":true}}.
+// A person approves one tool call with its arguments, such as c1, refund(10). Suppose that a MESSAGES_SNAPSHOT then replaces c1 with
+// refund(1000). The approval must not count for that call. This file has what nodes and Apply need to prevent this.
 
-// AskedByKey is a field in the metadata of an entry of input.resume. It names the interrupted run. The decision is rejected if
-// the interrupt with that id now comes from another run.
-const AskedByKey = "runlog.askedBy"
-
-// Review is a version number for an optimistic check. Before a node proposes an event, it checks that each approval still
-// refers to the call that its approver saw. That needs transcripts, which Apply cannot read. So the node sends the version
-// of the thread at its check, and Apply only verifies that this version is not outdated. 0 means no review.
+// Review is a version number for an optimistic check. 0 means no review.
 //
-// Two kinds of events are checked, and each can make the check of the other outdated. So a thread has two versions:
+// Apply cannot read transcripts. So a node compares the calls before it proposes an approval or a snapshot, and sends the version of
+// the thread at that check. Apply only verifies that the version is still current. The approval and the snapshot can each make the
+// check of the other outdated, so a thread has two versions:
 //
 //   - A decision is checked against the calls in the transcript. Its version grows with each event that can replace calls
 //     ([ListsCalls]), and with each run that ends.
@@ -47,7 +40,7 @@ func ListsMessages(e *Event) bool {
 	return takes
 }
 
-// inputHasCalls reports whether a message in the input of a RUN_STARTED has a tool call. bareOf removes the wrapper of [Wrap].
+// inputHasCalls reports whether a message in the input of a RUN_STARTED has a tool call.
 func inputHasCalls(started []byte) bool {
 	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "messages"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
@@ -57,47 +50,6 @@ func inputHasCalls(started []byte) bool {
 		}
 	}
 	return false
-}
-
-// Decision is what an entry of resume says about its interrupt.
-type Decision struct {
-	// AskedBy is empty if the entry does not name the interrupted run. See [AskedByKey].
-	AskedBy RunID
-	// Permits is true unless the entry is a cancellation or a plain no. A host can treat any other payload as a yes.
-	Permits bool
-}
-
-// DecisionsOf returns the decisions of a RUN_STARTED, by the ids of their interrupts. The event can be inside the wrapper of
-// [Wrap]. Apply stores the result, so the rules must not change.
-func DecisionsOf(started []byte) map[string]Decision {
-	decisions := make(map[string]Decision)
-	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "resume"))
-	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Member(v, "metadata")), Permits: permits(v)}
-	}
-	return decisions
-}
-
-// askedByIn reads [AskedByKey]. If the value is no string, it returns its JSON, so that a mistake does not switch the check off.
-func askedByIn(metadata []byte) RunID {
-	if value := scan.Member(metadata, AskedByKey); !scan.IsString(value) && !scan.IsNull(value) {
-		return RunID(value)
-	}
-	return RunID(textIn(metadata, AskedByKey))
-}
-
-func permits(entry []byte) bool {
-	payload := scan.Member(entry, "payload")
-	// A plain no is the payload false, or {"approved":false}. If parsers could read that field differently, a host might see
-	// a yes.
-	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && isUnambiguousField(payload, "approved")
-	return InterruptStatus(textIn(entry, "status")) == InterruptResolved && !denies
-}
-
-// Fits reports whether the decision can be meant for an interrupt of this run. A client that is set up for one tenant shows
-// run ids without the tenant's prefix, so AskedBy can lack that prefix.
-func (d Decision) Fits(interrupted RunID) bool {
-	return d.AskedBy == "" || d.AskedBy == interrupted || RunID(Tenant(interrupted))+d.AskedBy == interrupted
 }
 
 // AskedCalls returns the ids of the calls that the interrupts of a RUN_FINISHED name, by the ids of the interrupts. Apply stores

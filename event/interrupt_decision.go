@@ -1,0 +1,51 @@
+package event
+
+import "github.com/runlog/runlog/event/scan"
+
+// A run brings its decisions on interrupts in its RUN_STARTED. The list input.resume has one entry for each, such as
+// {"interruptId":"i1","status":"resolved","payload":{"approved":true}}.
+
+// AskedByKey is a field in the metadata of an entry of input.resume. It names the interrupted run. The decision is rejected if
+// the interrupt with that id now comes from another run.
+const AskedByKey = "runlog.askedBy"
+
+// Decision is what an entry of resume says about its interrupt.
+type Decision struct {
+	// AskedBy is empty if the entry does not name the interrupted run. See [AskedByKey].
+	AskedBy RunID
+	// Permits is true unless the entry is a cancellation or a plain no. A host can treat any other payload as a yes.
+	Permits bool
+}
+
+// DecisionsOf returns the decisions of a RUN_STARTED, by the ids of their interrupts. The event can be inside the wrapper of
+// [Wrap]. Apply stores the result, so the rules must not change.
+func DecisionsOf(started []byte) map[string]Decision {
+	decisions := make(map[string]Decision)
+	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "resume"))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Member(v, "metadata")), Permits: permits(v)}
+	}
+	return decisions
+}
+
+// askedByIn reads [AskedByKey]. If the value is no string, it returns its JSON, so that a mistake does not switch the check off.
+func askedByIn(metadata []byte) RunID {
+	if value := scan.Member(metadata, AskedByKey); !scan.IsString(value) && !scan.IsNull(value) {
+		return RunID(value)
+	}
+	return RunID(textIn(metadata, AskedByKey))
+}
+
+func permits(entry []byte) bool {
+	payload := scan.Member(entry, "payload")
+	// A plain no is the payload false, or {"approved":false}. If parsers could read that field differently, a host might see
+	// a yes.
+	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && isUnambiguousField(payload, "approved")
+	return InterruptStatus(textIn(entry, "status")) == InterruptResolved && !denies
+}
+
+// Fits reports whether the decision can be meant for an interrupt of this run. A client that is set up for one tenant shows
+// run ids without the tenant's prefix, so AskedBy can lack that prefix.
+func (d Decision) Fits(interrupted RunID) bool {
+	return d.AskedBy == "" || d.AskedBy == interrupted || RunID(Tenant(interrupted))+d.AskedBy == interrupted
+}
