@@ -1,19 +1,15 @@
 """Makes a new host see the results of parallel steps in the same order as the earlier hosts.
 
-What an agent does can depend on which of two parallel steps returns first. On a new host both results are already
-stored, so either could come first. Each scope (the agent, or the function of one step) therefore has a history: the
-list of its step calls, cancels and results. `ReplayOrder` works through that list:
+What an agent does can depend on which step returns first. On a new host all results are stored, so any could come
+first. Each scope therefore has a history of its calls, cancels and results, which the new host replays.
 
-- At a call or a cancel, it waits until the code repeats it. If the code does not do so in time, the run has diverged.
-- At a result, it hands the result over to the waiting step, and lets the code react before it continues.
+For example, the history is `call a, call b, result b, result a`, and the code runs both steps in parallel:
 
-When the list is empty, the host has caught up. New results are then also handed over one at a time.
-
-Two kinds of recorded steps need not be called again:
-
-- A *dropped* model call: a deploy has changed the prompt, and no later step has used the old reply.
-  `RecordedModelCalls` knows which calls may be dropped.
-- An *optional* result: the retry of a run has inherited it from the failed run. `OptionalResults` orders these.
+1. The code calls `a`. Its result is stored, but `call b` is next. So `a` is blocked, and the divergence timer starts.
+2. The code calls `b`. The timer stops, and `b` gets its result.
+3. The replay pauses while the code reacts to that result. Then `a` gets its result.
+4. The history is empty, so the replay ends. Steps without a stored result may now run. Their results reach the code one
+   at a time, too, so that the log has their true order.
 """
 
 import asyncio
@@ -21,32 +17,28 @@ import time
 from collections.abc import Callable, Sequence
 
 from .._api_types import JsonObject
-from .._errors import RunlogError
+from ._divergence_timer import DivergenceTimer
 from ._dropped_model_calls import RecordedModelCalls, is_model_call
-from ._event_loop_turns import after_reactions, after_turns, has_work, let_code_run
+from ._event_loop_turns import after_reactions, has_work, let_code_run
 from ._fatal_state import FatalState
 from ._optional_result_order import OptionalResults
 from ._same_name_warning import EarlyCalls
-from ._scope_history import HistoryEntry, scope_of
+from ._scope_history import HistoryEntry
 from ._unordered_replay import StepsByName
 
 GRACE = 10.0
 """How many seconds longer than an earlier host the code may take to repeat a recorded call or cancel."""
 
-_HURRIED_GRACE = 2.0  # instead of GRACE, in a crash test or in a read-only check of a run
+_SHORT_GRACE = 2.0  # instead of GRACE, in a crash test or in a read-only check of a run
 # A task that runs alone gets this many stored results without yielding. Then it lets timers and the network run.
-_RESULTS_IN_TURN = 32
+_RESULTS_PER_YIELD = 32
 
 
 class ReplayOrder(StepsByName):
     """Replays the history of one scope, and records the order of the new calls, cancels and results.
 
-    For example, the history is `call a, call b, result b, result a`, and the code runs both steps in parallel:
-
-    1. The code calls `a`. Its result is stored, but is not next, so `a` waits. The divergence timer starts for `b`.
-    2. The code calls `b`. Both calls are now repeated, so the timer stops, and `b` gets its result.
-    3. After the code has reacted to that result, `a` gets its result.
-    4. The history is empty, so the replay ends. Steps without a stored result may now run.
+    The base class has `recorded`, the names of all steps in the history, and `_history`, the part that is left to
+    replay. A step uses `call`, then `stored_result`, and then `new_result` if it had to run.
     """
 
     def __init__(
@@ -58,6 +50,7 @@ class ReplayOrder(StepsByName):
     ) -> None:
         super().__init__(entries)
         self.replies = replies
+        """Knows the recorded model calls that the code need not repeat ("drops"), because their prompt has changed."""
         # Calls `on_reordered` if steps with the same name may get each other's results.
         self.early_calls = EarlyCalls(self.recorded, on_reordered)
         self.on_replayed: Callable[[], None] = lambda: None
@@ -65,12 +58,11 @@ class ReplayOrder(StepsByName):
         self._fatal = fatal
         self._entered = time.monotonic()  # when this host entered the scope
 
-        # From the base class: `recorded` keeps the names of all recorded steps, and `_history` shrinks in the replay.
-        # This set has the steps with a cancel or a result in the history. They stay in it when they are replayed.
+        # The steps with a recorded cancel or result, whether it is replayed already or not.
         self._ended_in_history = self._history.cancels | self._history.results
         self._history.drop_calls(replies.dropped)
 
-        # The progress of the code. A record stores `_results_seen` as `seen`, which gives its position in the history.
+        # The progress of the code.
         self._results_seen = 0
         self._open_steps: dict[str, int] = {}  # for each: `_results_seen` at its call
         self._new_result_lock = asyncio.Lock()  # lets new results pass one at a time
@@ -79,37 +71,16 @@ class ReplayOrder(StepsByName):
         # The state of the replay.
         self._replaying = bool(entries)
         self._pausing = False  # whether the replay pauses, so that the code can react to a stored result
-        self._waiting: dict[object, asyncio.Future[None]] = {}  # the blocked steps, by the `key` of `_wait`
-        self._divergence_timer: asyncio.TimerHandle | None = None  # ends the wait for a missing call or cancel
-        self._last_taker: object = None  # the task that has last yielded in `_take_next`
-
-    @property
-    def missing(self) -> HistoryEntry | None:
-        """The first recorded call or cancel that the code has not repeated."""
-        return next((entry for entry in self._history.unreplayed() if entry.kind != "result"), None)
-
-    @property
-    def has_unreplayed_steps(self) -> bool:
-        return self.has_unrepeated_calls or bool(self._history.results)
-
-    @property
-    def has_unrepeated_calls(self) -> bool:
-        return bool(self._history.calls or self._history.cancels)
-
-    @property
-    def is_call_due(self) -> bool:
-        """Whether the next entry to replay is a call or a cancel, and not a result."""
-        entry = next(self._history.unreplayed(), None)
-        return entry is not None and entry.kind != "result"
+        self._blocked: dict[object, asyncio.Future[None]] = {}  # by the `key` of `_block`
+        self._divergence_timer = DivergenceTimer(self._history, replies, fatal, self._blocked)
+        self._last_yielding_task: object = None  # in `_take_next`
 
     def call(self, name: str) -> JsonObject:
         """Records that the code calls a step, and returns extra fields for the step's first `begin` record."""
         self._history.mark_called(name)
         self.early_calls.call(name, is_early=self._history.is_call_early(name))
         if is_model_call(name):
-            self._history.drop_calls(self.replies.add_call(name, is_recorded=name in self.recorded))
-            if not self._history.has_unreplayed_end(name):
-                self._ended_in_history.discard(name)  # the replay can have passed the result of a dropped call already
+            self._drop_replaced_model_calls(name)
         # `seen` tells a later host how many results the code had got at this call. If no other step is open and the
         # replay has ended, the field is not needed, because the record's position in the log shows the same.
         is_only_step = not self._open_steps and not self._replaying
@@ -134,15 +105,11 @@ class ReplayOrder(StepsByName):
         self._advance()
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
-        """Returns when a step may return its stored result, or may run. `finished` says whether it has a result.
-
-        A step whose result or cancel is in the history waits for that entry. Any other step with a result goes on at
-        once.
-        """
+        """Returns when a step may return its stored result (if it is `finished`), or else may run."""
         if name in self._ended_in_history:
             has_taken_result = self._is_next(name) and await self._take_next()
             if not has_taken_result:
-                await self._wait(name)  # a step that was cancelled waits until that happens again
+                await self._block(name)  # a step that was cancelled waits until that happens again
         else:
             self._advance()
             if not finished:  # the step must run, and may do so only after the replay
@@ -150,15 +117,14 @@ class ReplayOrder(StepsByName):
         del self._open_steps[name]
 
     async def optional_result(self, turn: float) -> None:
-        """Returns when a step may return its optional result. `turn` is its rank among them: the lowest goes first."""
+        """Orders the results that a retry has inherited outside the history. The lowest `turn` returns first."""
         await self._optional.wait(turn)
 
     async def new_result(self, name: str) -> None:
         """Returns when a step may return the result that this host has just stored."""
         async with self._new_result_lock:
             has_result_meanwhile = self._open_steps[name] != self._results_seen
-            # The code may still be busy with another result, or a race may still be choosing its winner. `_race.py`
-            # counts such races in `undecided_races`.
+            # The code may still be busy with another result, or a `Run.race` may still be choosing its winner.
             if has_result_meanwhile or self.undecided_races:
                 await let_code_run()
         del self._open_steps[name]
@@ -173,7 +139,32 @@ class ReplayOrder(StepsByName):
     async def caught_up(self) -> None:
         """Returns when the replay has ended."""
         if self._replaying:
-            await self._wait(object())  # a key that matches no step
+            await self._block(object())  # a key that matches no step
+
+    @property
+    def missing(self) -> HistoryEntry | None:
+        """The first recorded call or cancel that the code has not repeated."""
+        return next((entry for entry in self._history.unreplayed() if entry.kind != "result"), None)
+
+    @property
+    def has_unreplayed_steps(self) -> bool:
+        return self.has_unrepeated_calls or bool(self._history.results)
+
+    @property
+    def has_unrepeated_calls(self) -> bool:
+        return bool(self._history.calls or self._history.cancels)
+
+    @property
+    def is_call_due(self) -> bool:
+        """Whether the next entry to replay is a call or a cancel, and not a result."""
+        entry = next(self._history.unreplayed(), None)
+        return entry is not None and entry.kind != "result"
+
+    def _drop_replaced_model_calls(self, name: str) -> None:
+        """Registers a model call. The replay stops waiting for the recorded calls that `replies` drops for it."""
+        self._history.drop_calls(self.replies.add_call(name, is_recorded=name in self.recorded))
+        if not self._history.has_unreplayed_end(name):
+            self._ended_in_history.discard(name)  # the replay can have passed the result of a dropped call already
 
     def _elapsed_field(self) -> JsonObject:
         """Returns the field `ms`: how long this host has been in the scope, if that is a second or more.
@@ -192,18 +183,15 @@ class ReplayOrder(StepsByName):
         return front is not None and front.kind == "result" and front.name == name
 
     async def _take_next(self) -> bool:
-        """The fast path for the step whose result is next: consumes it after at most one yield to the event loop.
-
-        It returns False if other code is ready to run. The step must then use `_wait`.
-        """
+        """Tries to consume the next result without the cost of `_block`. That fails if other code is ready to run."""
         loop, task = asyncio.get_running_loop(), asyncio.current_task()
         self._pausing = True
         try:
-            # Yield at least once for a new task: it can be an eager task, whose creator continues only at that yield.
-            is_new_task = task is not self._last_taker
-            is_time_to_yield = self._results_seen % _RESULTS_IN_TURN == 0
+            # A new task may have started eagerly, inside `create_task`. Its creator continues only when it yields.
+            is_new_task = task is not self._last_yielding_task
+            is_time_to_yield = self._results_seen % _RESULTS_PER_YIELD == 0
             if is_new_task or is_time_to_yield or has_work(loop):
-                self._last_taker = task
+                self._last_yielding_task = task
                 await asyncio.sleep(0)
             if self._fatal.error or has_work(loop):
                 return False
@@ -213,25 +201,22 @@ class ReplayOrder(StepsByName):
             self._pausing = False
             self._advance()
 
-    async def _wait(self, key: object) -> None:
+    async def _block(self, key: object) -> None:
         """Waits for the stored result of the step `key`. With any other key, it waits for the end of the replay."""
         self._fatal.check()
-        future = self._waiting[key] = asyncio.get_running_loop().create_future()
+        future = self._blocked[key] = asyncio.get_running_loop().create_future()
         self._fatal.waiting.add(future)
         self._advance()
         try:
             await future
         finally:
             self._fatal.waiting.remove(future)
-            self._waiting.pop(key, None)
+            self._blocked.pop(key, None)
             self._advance()
         self._fatal.check()
 
     def _advance(self) -> None:
-        """Drives the replay: skips the repeated entries, and then acts on the next entry.
-
-        A result, or the end of the history, is scheduled for `_hand_over`. A missing call or cancel starts the timer.
-        """
+        """Acts on the first entry that the code has not repeated. Each change of the state calls this."""
         if not self._replaying or self._pausing:
             return
         self._skip_repeated()
@@ -239,63 +224,38 @@ class ReplayOrder(StepsByName):
         if front is None or front.kind == "result":
             self._pausing = True
             after_reactions(self._hand_over)
-        elif not self._waiting:  # no step is blocked, so the code may still be working
-            self._stop_divergence_timer()
-        elif not self._divergence_timer:
-            seconds = self._time_to_repeat(front)
-            self._divergence_timer = asyncio.get_running_loop().call_later(seconds, self._expire, front)
+        elif not self._blocked:  # no step is blocked, so the code may still be working
+            self._divergence_timer.stop()
+        elif not self._divergence_timer.is_running:
+            self._divergence_timer.start(front, self._time_to_repeat(front))
+
+    def _hand_over(self) -> None:
+        """Gives the next stored result to its step, or ends the replay if none is left."""
+        self._pausing = False
+        if self._history.front:
+            _resolve(self._blocked.pop(self._consume_result(), None))
+            self._advance()
+        else:
+            self._replaying = False
+            self.on_replayed()
+            for future in self._blocked.values():
+                _resolve(future)
 
     def _time_to_repeat(self, entry: HistoryEntry) -> float:
         """Returns as much time as the earlier host has needed for a call or a cancel, and a grace period."""
-        # A crash test (`_run_probe.py`) and a check (`_read_only_replay.py`) set `has_short_grace`.
         if self._fatal.has_short_grace and entry.kind == "call":
-            return min(entry.seconds, GRACE) + _HURRIED_GRACE
+            return min(entry.seconds, GRACE) + _SHORT_GRACE
         return entry.seconds + GRACE
 
     def _skip_repeated(self) -> None:
         if self._history.skip_replayed():
-            self._stop_divergence_timer()
+            self._divergence_timer.stop()
 
     def _consume_result(self) -> str:
         """Removes the result at the front of the history, and returns the name of its step."""
         name = self._history.pop_result()
         self._results_seen += 1
         return name
-
-    def _hand_over(self) -> None:
-        """Gives the next stored result to its step, or ends the replay if none is left."""
-        self._pausing = False
-        if self._history.front:
-            _resolve(self._waiting.pop(self._consume_result(), None))
-            self._advance()
-        else:
-            self._replaying = False
-            self.on_replayed()
-            for future in self._waiting.values():
-                _resolve(future)
-
-    def _stop_divergence_timer(self) -> None:
-        if self._divergence_timer:
-            self._divergence_timer.cancel()
-            self._divergence_timer = None
-
-    def _expire(self, entry: HistoryEntry) -> None:
-        """Fails the run, because the code has not repeated a recorded call or cancel in time."""
-
-        def diverge() -> None:
-            if self._waiting and self._history.is_unreplayed(entry):
-                done = "cancelled" if entry.kind == "cancel" else "called"
-                detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
-                self._fatal.fail(RunlogError("steps_diverged", f"{detail} {self._advice_for(entry.name)}"))
-
-        after_turns(diverge)  # something may have blocked the event loop, and with it the call
-
-    def _advice_for(self, missing: str) -> str:
-        """Returns the advice for a divergence. It blames the prompt if a new model request replaces a recorded one."""
-        if not (self.replies.has_new_request and any(map(is_model_call, self._history.calls))):
-            return "If the code has changed, use run.changed."
-        why = "a later step may have used the old reply" if scope_of(missing) else "the request is not inside a step"
-        return f"The prompt has changed, and {why}. Keep the old prompt for open runs with run.changed."
 
 
 def _resolve(future: asyncio.Future[None] | None) -> None:

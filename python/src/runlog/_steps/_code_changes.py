@@ -1,7 +1,11 @@
 """Implements `Run.changed`, which lets a program change its steps while older runs are open, like Temporal's `patched`.
 
-The calling code takes the old path if an earlier host has come past this point without calling `changed`. Otherwise it
-takes the new path, and a marker step stores that choice for later hosts.
+For example, a deploy adds `if await run.changed("tax"): ...` between the steps `order` and `charge`:
+
+    the log has                          `changed` returns
+    order                                True, and it stores the marker step `%changed:tax`
+    order, %changed:tax, charge          True
+    order, charge                        False, because an earlier host got past this point with the old code
 """
 
 from .._records._event_loop_turns import let_code_run
@@ -12,21 +16,23 @@ from ._function_step import perform
 
 async def changed(execution: Execution, escaped: str) -> bool:
     """Returns whether the caller takes the new path. `escaped` is the name of the change after `escape`."""
-    # No step of the user has the marker's name, because `escape` replaces a `%`.
-    scopes, marker = execution.scopes, f"%changed:{escaped}"
-    order = scopes.order()
-    choices = order.change_markers  # by marker: whether this scope takes the new path
-    # Scenario: the earlier host has called the step `a` in one task, and then `changed` in a parallel task. On this
-    # host, `changed` can come first. So if a recorded call is next in the replay, let the other tasks make it. If a
-    # stored result is next, do not wait, because the code could then get other results ahead of this one.
+    scopes = execution.scopes
+    marker = f"%changed:{escaped}"  # no step of the user has this name, because `escape` replaces a `%`
+    order = scopes.order()  # knows which recorded calls this host has not repeated yet
+    choices = order.change_markers  # the earlier results of `changed` in this scope
+
+    # The log can also have `charge` because a parallel task called it before `changed`. So if a call is next in the
+    # replay, let the other tasks repeat it first. If a result is next, do not yield: the code could then get that
+    # result too early.
     if marker not in choices and order.is_call_due and not scopes.is_recorded(marker):
         await let_code_run()
-    if marker not in choices:
-        # If recorded calls remain, an earlier host got past this point. Without a marker, it had the old code.
-        takes_new_path = not order.has_unrepeated_calls or scopes.is_recorded(marker)
-        choices[marker] = takes_new_path
-        if takes_new_path:
-            await perform(execution, marker, _true)
+    if marker in choices:
+        return choices[marker]
+
+    has_old_code_passed = order.has_unrepeated_calls and not scopes.is_recorded(marker)
+    choices[marker] = not has_old_code_passed
+    if choices[marker]:
+        await perform(execution, marker, _true)
     return choices[marker]
 
 

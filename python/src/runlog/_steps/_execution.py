@@ -1,12 +1,9 @@
 """An execution is the work of one host on one run. It holds the state that all steps of that run share.
 
-`Run`, the kinds of steps and the integrations with frameworks all use it to begin attempts and to store records.
-An attempt is one call of a step's function. Some more terms:
+A step or an adapter uses it in this order: `wait_until_step_may_begin`, `new_attempt`, `begin`, and after the step's
+function `commit` or `store_failure`.
 
-- A note is an interrupt or some metadata for the run's RUN_FINISHED event.
-- A drain is a graceful shutdown: the host lets running steps finish, and leaves new steps to the next host.
-- A check replays a run read-only, to test whether new code still fits the run's records.
-- A graph is a LangGraph graph. It continues at its checkpoint, and is not replayed.
+A *check* is a read-only execution. It replays a run to test whether new code still fits the records, and runs no step.
 """
 
 import asyncio
@@ -36,7 +33,8 @@ from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
 from .._tracing import Spans
 from .._typed import AnyAgent
-from ._scope import Scopes, current_framework
+from ._framework import current_framework
+from ._scope import Scopes
 from ._wait_requests import WaitRequests
 from ._wait_scheduler import Waits
 
@@ -44,7 +42,7 @@ T = TypeVar("T")
 
 
 class Execution:
-    """Begins attempts and stores their records. `StepCall.finish` decides what a call of a step does."""
+    """Begins attempts and stores their records."""
 
     def __init__(
         self, nodes: Nodes, levels: Levels, held_run: HeldRun, writer: RunWriter, journal: Journal, branch: JsonObject
@@ -59,18 +57,16 @@ class Execution:
         self.branch_query: JsonObject = {"head": held_run.first_run_id}
         """The request parameters that select the messages of `branch` as a prompt."""
         self.has_result_by_call_id = journal.has_result_by_call_id
-        """Whether a tool call has its result. The keys are the calls in the events of this run and of those it retries.
-
-        So False means a call that is still open, and a missing key means a call that none of these runs has made.
-        """
+        """Has the tool calls in the events of this run and of those that it retries. False means an open call."""
         self.begun_calls: set[str] = set()
         """The ids of the tool calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
-        """The models for which the run has built a prompt. Each prompt omits the attachments that its model rejects."""
+        """The names of the models for which the run has built a prompt, without the attachments that they reject."""
         self._message_numbers = itertools.count(1)
 
         # The end of the run.
         self.notes: list[JsonObject] = []
+        """The interrupts and the metadata for the event RUN_FINISHED."""
         self.final_checks: list[Callable[[], None]] = []
         """Callbacks that run when the agent has returned and its steps have ended. Each can call `fail`."""
         self.result_is_stored = bool(held_run.run.get("callerRunId"))
@@ -82,16 +78,13 @@ class Execution:
         # The integrations with frameworks.
         self.integrations: dict[object, Any] = {}
         """The state that each integration keeps for the whole run."""
+
+        # A LangGraph graph continues at its checkpoint, and has no steps to replay. So if the log has a graph, a check
+        # goes on until the agent reaches that graph, or until it is clear that the agent will not.
         self.has_unreplayed_graph = journal.has_graph
-        """Whether the log has records of a graph, and the agent has not yet got to their end.
-
-        LangGraph's `invoke` clears it. While it is set, a check goes on, unless `cannot_check_graph` is set, too.
-        """
+        """Whether the log has a graph that the agent has not reached yet."""
         self.cannot_check_graph = False
-        """Whether a check has no way to reach the end of the graph's records, and so need not wait for that.
-
-        There are two causes: the check has stopped at a new step, or the user's code runs the graph itself.
-        """
+        """Whether the check has stopped at a new step, or the user's code runs the graph without the adapter."""
 
         # The steps.
         self.fatal = FatalState()
@@ -114,14 +107,25 @@ class Execution:
         self.tasks_around_step: dict[str, tuple[asyncio.Future[Any], ...]] = {}
         """For each open step that has not lost a race: the race branches around it, and its own task."""
 
-    def singleton(self, make: Callable[["Execution"], T]) -> T:
-        """Returns this run's single instance of a class, and creates it at the first call."""
-        instance: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
-        return instance
+    async def wait_until_step_may_begin(self, cut_off: Callable[[], bool] | None = None) -> None:
+        """Returns when a new step may begin. It raises in a check, and if a drain leaves the step to another host.
 
-    def next_message_id(self) -> str:
-        """Returns an id that no other host uses."""
-        return f"{self.held_run.run_id}-{self.held_run.epoch}-{next(self._message_numbers)}"
+        A draining host may be in the middle of a graph node. `cut_off` then tries to leave the whole node to the next
+        host, and returns False if the node must finish here. The default is that of the current framework.
+        """
+        if self.held_run.is_read_only:
+            self.cannot_check_graph = True
+            await asyncio.wait([self.held_run.stopped])
+            raise asyncio.CancelledError
+        # The run may have given up its concurrency slots for its children. Wait until it has them again.
+        await self.waits.slots.are_held.wait()
+        if not self.held_run.draining:
+            return
+        if self.drain_gate.steps.intersection(self.scopes.enclosing()):
+            return  # the drain waits for a step around this one, which cannot finish without it
+        try_cut_off = cut_off or current_framework.get().cut_off
+        if try_cut_off():
+            await self.drain_gate.hold_back()  # raises when the host has released the run
 
     def new_attempt(self, name: str) -> Attempt:
         """Returns the next attempt at a step. The caller stores its begin."""
@@ -149,89 +153,34 @@ class Execution:
         return begin | {"host": self.held_run.holder}
 
     async def begin(self, record: JsonObject, call_id: str | None, *, may_defer: bool) -> None:
-        """Stores the `begin` record of an attempt. With `may_defer`, it only queues the record if that is safe.
-
-        A run that resumes an interrupt always waits for the append. If the interrupt is resumed again, the next run
-        needs this record: it gives the step its idempotency key, and limits what that run may do.
-        """
+        """Stores the `begin` record of an attempt. With `may_defer`, it only queues the record if that is safe."""
         if call_id:
             self.begun_calls.add(call_id)
-        # An earlier run has made the call if this run's events lack it. That is so for a call that was approved.
-        is_call_of_other_run = call_id is not None and call_id not in self.has_result_by_call_id
-        # `has_decisions` says that this run resumes interrupts.
-        concerns_other_runs = self.journal.has_decisions or is_call_of_other_run
-        # Without a recently confirmed lease, another host may have the run. The append then checks the lease.
-        if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
+        if may_defer and self._is_safe_to_defer_begin(call_id):
             self.writer.defer(step_record(self.with_host(record)))
         else:
             await self.commit([], self.with_host(record))
 
+    def _is_safe_to_defer_begin(self, call_id: str | None) -> bool:
+        # Suppose that this run resumes an interrupt, begins the approved tool, and fails. The next run that resumes the
+        # interrupt must find the `begin`: it gives the step its idempotency key, and limits what that run may do.
+        resumes_interrupts = self.journal.has_decisions
+        is_call_of_earlier_run = call_id is not None and call_id not in self.has_result_by_call_id
+        if resumes_interrupts or is_call_of_earlier_run:
+            return False
+        # Without a recently confirmed lease, another host may have the run. Only an append would show that.
+        return self.held_run.is_lease_fresh and not self.held_run.has_stopped
+
     def store_instructions(self, step: str, request: JsonObject) -> None:
         """Stores the instructions in a model request, after the `begin` of its step. Any thread may call this."""
         self.writer.defer(instructions_record(step, request, self.journal.instruction_digests))
-
-    def substitute_result(self, result: object, value: Callable[[], Any]) -> None:
-        """Registers a substitute for a result that is not JSON: if the agent returns `result`, `value()` is stored."""
-        if self.result_is_stored:
-            self._result_substitutes.append((result, value))
-
-    def result_for_caller(self, result: object) -> Any:
-        """Returns what the caller of this run gets for the result of its agent."""
-        return next((value() for original, value in self._result_substitutes if original is result), result)
-
-    async def wait_until_step_may_begin(self, cut_off: Callable[[], bool] | None = None) -> None:
-        """Returns when a new step may begin. In a check it never returns, because a check runs no steps.
-
-        During a drain, a step inside a running step may begin. Any other step should be left to the next host. So this
-        calls `cut_off`, by default that of the current framework, which tries to abandon the caller's part of the
-        framework, such as a node of a graph. True means that it has done so, and the step does not begin. False means
-        that the part must finish on this host, and the step begins.
-        """
-        if self.held_run.is_read_only:
-            # The check stops at this new step, so it will not reach a graph that comes after it.
-            self.cannot_check_graph = True
-            await asyncio.wait([self.held_run.stopped])
-            raise asyncio.CancelledError
-        # The run may have given up its concurrency slots for its children. Wait until it has them again.
-        await self.waits.slots.are_held.wait()
-        if not self.held_run.draining or self.drain_gate.steps.intersection(self.scopes.enclosing()):
-            return
-        give_up = cut_off or current_framework.get().cut_off
-        if give_up():
-            # This never returns normally. It waits until the host has released the run.
-            await self.drain_gate.hold_back()
-
-    async def stop_if_check_is_done(self) -> None:
-        """Ends a check at the point where the agent would continue a graph, because that would be new work.
-
-        If the log has later steps that the agent has not replayed yet, the check goes on.
-        """
-        if self.held_run.is_read_only and not self.scopes.agent.has_unreplayed_steps:
-            await self.wait_until_step_may_begin()
-
-    async def read_branch_runs(self) -> None:
-        """Adds the fields about runs to `branch`. The response to a claim can lack them."""
-        if "runIds" not in self.branch:
-            runs = await read_branch(
-                self.nodes, self.held_run.run_id, messages=0, retry_timeout=self.held_run.retry_timeout
-            )
-            self.branch = runs | self.branch
-
-    def add_note(self, note: JsonObject) -> None:
-        """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
-        outer = self.scopes.attempt()
-        if outer and outer.is_cut_off:  # the function keeps running after its attempt has ended, as after a timeout
-            return
-        self.notes.append(note)
-        for attempt in self.scopes.enclosing():
-            attempt.notes.append(note)
 
     async def commit(
         self, events: Sequence[JsonObject], record: JsonObject | None = None, first: FirstEvents | None = None
     ) -> None:
         """Stores events and a step record in one append.
 
-        `first` computes further events for the start of that append, once all earlier appends are stored.
+        The callback `first` runs when all earlier appends are stored. Its events go before `events`.
         """
         try:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
@@ -261,6 +210,49 @@ class Execution:
             # The step then raises the fatal error, even if its function catches that error.
             attempt.fails_run = True
         return self.fatal.fail(error)
+
+    async def stop_if_check_is_done(self) -> None:
+        """Ends a check at the point where the agent would continue a graph, because that would be new work.
+
+        If the log has later steps that the agent has not replayed yet, the check goes on.
+        """
+        if self.held_run.is_read_only and not self.scopes.agent.has_unreplayed_steps:
+            await self.wait_until_step_may_begin()
+
+    def singleton(self, make: Callable[["Execution"], T]) -> T:
+        """Returns this run's single instance of a class, and creates it at the first call."""
+        instance: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
+        return instance
+
+    def next_message_id(self) -> str:
+        """Returns an id that no other host uses."""
+        return f"{self.held_run.run_id}-{self.held_run.epoch}-{next(self._message_numbers)}"
+
+    def substitute_result(self, result: object, value: Callable[[], Any]) -> None:
+        """Registers a substitute for a result that is not JSON: if the agent returns `result`, `value()` is stored."""
+        if self.result_is_stored:
+            self._result_substitutes.append((result, value))
+
+    def result_for_caller(self, result: object) -> Any:
+        """Returns what the caller of this run gets for the result of its agent."""
+        return next((value() for original, value in self._result_substitutes if original is result), result)
+
+    async def read_branch_runs(self) -> None:
+        """Adds the fields about runs to `branch`. The response to a claim can lack them."""
+        if "runIds" not in self.branch:
+            runs = await read_branch(
+                self.nodes, self.held_run.run_id, messages=0, retry_timeout=self.held_run.retry_timeout
+            )
+            self.branch = runs | self.branch
+
+    def add_note(self, note: JsonObject) -> None:
+        """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
+        outer = self.scopes.attempt()
+        if outer and outer.is_cut_off:  # the function keeps running after its attempt has ended, as after a timeout
+            return
+        self.notes.append(note)
+        for attempt in self.scopes.enclosing():
+            attempt.notes.append(note)
 
     def _warn_if_replay_was_slow(self) -> None:
         if not self.held_run.is_read_only and not self.held_run.probe.is_test:

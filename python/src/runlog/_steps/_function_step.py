@@ -19,9 +19,10 @@ from .._values._step_results import ResultCodec
 from ._attempt_call import call_function, check_tool_call_is_open
 from ._attempt_records import AttemptRecorder
 from ._execution import Execution
-from ._scope import current_framework
+from ._framework import current_framework
 from ._step_call import StepCall
-from ._wait import Wait, surroundings_of_caller
+from ._wait import Wait
+from ._wait_surroundings import surroundings_of_caller
 
 
 @dataclass(frozen=True)

@@ -14,8 +14,10 @@ from .._lease._held_run import HeldRun
 from .._records._event_loop_turns import let_code_run
 from .._runtime._asyncio_timeout_detection import has_timeout, hides_timers
 from .._warnings import warn_once
+from ._open_waits import OpenWaits
 from ._step_activity import StepActivity
-from ._wait import OpenWaits, Wait, conditions_of
+from ._wait import Wait
+from ._wait_requests import conditions_of
 
 SHORT_WAIT = 5.0
 """The host keeps a run whose next wait ends within this many seconds."""

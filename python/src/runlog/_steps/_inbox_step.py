@@ -1,13 +1,13 @@
 """The step `Run.inbox`, which takes the messages that users have sent while the run works.
 
-A message is a run that is queued behind this run in the thread. The step "takes" it: it removes that run from the
-queue, and returns the run's input. With a deadline, it waits until then for the first message.
+A message is a run that is queued behind this run in the thread. The step *takes* it: one append removes that run from
+the queue, and stores its input as the step's result. That cannot be undone, so the agent must get each taken message.
 
-Taking cannot be undone, so the agent must get each message that is taken. Two rules follow:
+The danger is a race. For example, an agent waits for the first of a model call and the inbox, and the model wins:
 
-- An agent can *race* the inbox against other work, and stop awaiting it when that work ends first. The inbox has then
-  "lost the race", and takes nothing.
-- If a cancel arrives while the step stores its messages, it still returns them. The cancel takes effect afterwards.
+- `Run.race` *dismisses* the inbox, which cancels it. But an inbox that is already taking messages wins the race.
+- `asyncio.wait` leaves the inbox running. The step must detect that nobody awaits it, and then takes nothing.
+- The agent cancels the inbox during its append. The step still returns the messages, and the cancel comes afterwards.
 """
 
 import asyncio
@@ -28,31 +28,26 @@ _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 
 
 class InboxStep(WaitStepCall):
-    """One call of the inbox.
-
-    `Run.race` cancels ("dismisses") it when it loses. But `asyncio.wait` and the like leave a losing task running, so
-    the step must guess whether the agent still awaits it.
-    """
+    """One call of the inbox."""
 
     def __init__(self, execution: Execution, escaped: str, until: int | None, listens: bool) -> None:
         """`escaped` is the step's name as records spell it. `until` is the deadline, or None if it does not wait.
 
-        With `listens` (the option `keep_listening`), the step does not guess, and assumes that the agent awaits it.
+        With `listens`, the program promises to await the step even after a lost race.
         """
         super().__init__(execution, escaped, until)
         self._has_lost_race: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._delayed_cancel: asyncio.CancelledError | None = None  # it arrived while the messages were being stored
         journal = execution.journal
         has_stored_result = self.name in journal.finished and self.name not in journal.cancelled
-        # By this entry, `Run.race` finds the step. It does not cancel one that `is_taking`: the log has its messages,
-        # or is about to get them.
+        # What `Run.race` sees of this step.
         self._race_entry = OpenInbox(is_taking=has_stored_result)
 
     async def finish(self) -> Any:
         inboxes = self.execution.scopes.inboxes()
         with inboxes.opened(self._race_entry):
-            if inputs := await super().finish():
-                # The step has got messages, so each branch of a `Run.race` that encloses it (`tasks_around`) wins.
+            inputs = await super().finish()
+            if inputs:  # the branches of races in which this step runs must now win
                 inboxes.with_messages.update(self._race_entry.tasks_around)
         if self._delayed_cancel:
             cancel_again(self._delayed_cancel)
@@ -85,7 +80,7 @@ class InboxStep(WaitStepCall):
                 await self._append(events, takes_messages=bool(inbox["events"]))
             except RunlogError as error:
                 self._race_entry.is_taking = False
-                # `Run.race` has set this flag during the append, when it could not cancel the step. So cancel it now.
+                # A race could not cancel the step during the append. Nothing was taken, so that cancel is due now.
                 if self._race_entry.is_dismissed:
                     raise asyncio.CancelledError from None
                 if error.code != "invalid_event" or inbox == last_rejected:
@@ -105,6 +100,19 @@ class InboxStep(WaitStepCall):
             return {"inputs": [], "events": []}
         return inbox
 
+    async def _yield_to_results(self) -> None:
+        """Lets the results of other steps reach the agent first.
+
+        An agent often stops awaiting the inbox when another step ends. The inbox must not have taken a message by then.
+        """
+        writer = self.execution.writer
+        for _ in range(_MAX_YIELDS):
+            appends_before = writer.commits
+            await writer.commits_stored()  # the results that other steps are storing
+            await self.order.handed_over()  # the agent's reaction to them
+            if writer.commits == appends_before:  # no step has begun another append meanwhile
+                return
+
     async def _append(self, events: list[Any], *, takes_messages: bool) -> None:
         if not takes_messages:
             await self.execution.writer.commit(events)
@@ -112,18 +120,3 @@ class InboxStep(WaitStepCall):
         self._race_entry.is_taking = True
         # If this task is cancelled during the append, `commit_inbox` finishes it, and returns the cancel.
         self._delayed_cancel = await self.execution.writer.commit_inbox(events)
-
-    async def _yield_to_results(self) -> None:
-        """Lets the results of other steps reach the agent first.
-
-        An agent often stops awaiting the inbox when another step ends. The inbox must not have taken a message by then.
-        """
-        writer = self.execution.writer
-        # `commits` counts the appends that steps have awaited. Wait until they are stored, and until the code has
-        # reacted to their results (`handed_over`). Repeat that if a step has begun another append meanwhile.
-        for _ in range(_MAX_YIELDS):
-            before = writer.commits
-            await writer.commits_stored()
-            await self.order.handed_over()
-            if writer.commits == before:
-                return

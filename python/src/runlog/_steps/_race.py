@@ -1,10 +1,11 @@
-"""Implements `Run.race`: waits for the first of several branches, without losing a message.
+"""Implements `Run.race`: waits for the first of several branches, without losing a user's message.
 
-A branch can read the inbox, which removes messages from the thread's queue. If that branch then lost, the agent would
-never get these messages. So the race cancels ("dismisses") the inbox steps of its losers. And a branch that has already
-begun to take messages wins, even if another branch has finished first, or the race is cancelled.
+For example, an agent races a model call against the inbox, which removes messages from the thread's queue. The model
+finishes first. What happens next depends on the inbox:
 
-`_race_inboxes.py` tracks the inbox steps of each branch. `_race_records.py` stores what later hosts need to know.
+- It still waits. The race *dismisses* it: the inbox step is cancelled, and later messages stay in the queue.
+- It has begun to take a message. The race waits for it, and the inbox wins, or else nobody would get that message. This
+  holds even if the race itself is cancelled meanwhile.
 """
 
 import asyncio
@@ -19,8 +20,9 @@ from ._race_inboxes import OpenInbox, Racer, racers_around
 from ._race_records import StoredWinner, WinnerStep, store_losses
 
 # The iterations of the event loop that a branch gets to return its messages through `gather` or an inner race.
-# This must stay below the time for which `ReplayOrder`, which replays stored results, waits between two of them.
-_TURNS = 10
+# A replay pauses for more iterations than this between two stored results, so the next result cannot overtake the
+# branch.
+_ITERATIONS_TO_RETURN = 10
 
 
 async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tuple[int, Any]:
@@ -36,17 +38,16 @@ class _Race:
         self._inboxes = execution.scopes.inboxes()
         self._winner_step = WinnerStep(execution)
         self._racers = [branch if asyncio.isfuture(branch) else _start(execution, branch) for branch in branches]
-        # The tasks that this race has created, and so may cancel. The other racers are tasks or futures that the
-        # program has passed in, and may still await after the race.
-        self._started_here = [racer for racer in self._racers if racer not in branches]
+        # A branch that the program has passed as a coroutine belongs to the race, which may cancel it. One that it has
+        # passed as a task or a future still belongs to the program, which may await it after the race.
+        self._owned_racers = [racer for racer in self._racers if racer not in branches]
         self._delayed_cancel: asyncio.CancelledError | None = None  # a cancel of the race itself
         for racer in self._racers:
-            unwatch(racer)  # this race knows its losers, so `_lost_race_detection` need not guess
+            unwatch(racer)  # an inbox in this branch need not guess whether it has lost, because the race tells it
 
     async def run(self) -> tuple[int, Any]:
-        # If an earlier host has stored the winner, only that branch can win. Otherwise `stored` is None.
-        stored = self._winner_step.read()
-        candidates = [self._replay_winner(stored)] if stored else self._racers
+        stored_winner = self._winner_step.read()  # from an earlier host
+        candidates = [self._replay_winner(stored_winner)] if stored_winner else self._racers
         await self._wait_for_first(candidates)
 
         finished = [racer for racer in candidates if racer.done()]
@@ -60,19 +61,17 @@ class _Race:
         index = self._racers.index(winner)
 
         if _has_returned(winner):
-            if not stored:
+            if not stored_winner:
                 self._winner_step.store(StoredWinner(index, self._branches_around(dismissed_inboxes)))
-            # Each open step of a losing branch gets a `lost` record.
-            store_losses(self._execution, {*self._racers} - {winner}, self._started_here)
+            store_losses(self._execution, {*self._racers} - {winner}, self._owned_racers)
         return index, winner.result()
 
     def _replay_winner(self, stored: StoredWinner) -> Racer:
         """Returns the winner that an earlier host has stored, and dismisses the inboxes of the others."""
         winner = self._racers[stored.branch]
         dismissed_before = [self._racers[index] for index in stored.dismissed_branches]
-        # The branches that this race has started are always dismissed. A task that the program has passed in is
-        # dismissed only if the earlier host has dismissed it, too.
-        self._inboxes.dismiss({*self._started_here, *dismissed_before} - {winner})
+        # The program's tasks keep their inboxes, unless the earlier host has dismissed them.
+        self._inboxes.dismiss({*self._owned_racers, *dismissed_before} - {winner})
         return winner
 
     async def _wait_for_first(self, candidates: list[Racer]) -> None:
@@ -84,9 +83,10 @@ class _Race:
         """Dismisses the inboxes of some branches, and returns them when they have ended."""
         dismissed = self._inboxes.dismiss(unfinished)
         await self._let_messages_return(dismissed, unfinished)
-        # `dismiss` has added these branches to `losers`, which also dismisses their later inbox steps. Undo that for
-        # the tasks that the program has passed in: it can still await them, so their inboxes must work.
-        self._inboxes.losers -= set(self._racers) - set(self._started_here)
+        # The inbox steps that a branch in `losers` begins later are dismissed, too. But the program may go on with its
+        # own tasks, so their later inbox steps must work.
+        racers_of_program = set(self._racers) - set(self._owned_racers)
+        self._inboxes.losers -= racers_of_program
         return dismissed
 
     async def _let_messages_return(self, dismissed: list[OpenInbox], unfinished: list[Racer]) -> None:
@@ -98,7 +98,7 @@ class _Race:
         for inbox in dismissed:
             while not inbox.ended.is_set():
                 await self._delaying_cancel(inbox.ended.wait())
-        for _ in range(_TURNS):
+        for _ in range(_ITERATIONS_TO_RETURN):
             if any(racer in inboxes.with_messages and not racer.done() for racer in unfinished):
                 await self._delaying_cancel(asyncio.sleep(0))
         order.undecided_races -= 1
@@ -111,7 +111,7 @@ class _Race:
         """Raises a delayed cancel. If the race must return messages first, the task gets it at its next `await`."""
         if not self._delayed_cancel:
             return
-        for racer in self._started_here:
+        for racer in self._owned_racers:
             racer.cancel()
         if not must_return:
             raise self._delayed_cancel

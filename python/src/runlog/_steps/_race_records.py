@@ -1,19 +1,20 @@
 """The step records of `Run.race`, which tell later hosts how a race has ended.
 
-Normally a new host gets the results of steps in the order of the log, and so finds the same winner by itself. Code
-inside a framework has no such replay order. There the race stores its winner as the step `%race`.
+For example, an agent races the steps `a` and `b`, and `a` returns while `b` still runs. There are two kinds of records:
 
-A race also marks the open steps of its losers as `lost`. A retry of the run needs to know them.
+- `{"lost": "b#1", "to": "a#1"}` tells a retry of the run that `b` has lost.
+- `{"step": "%race#1", "value": 0, ...}` has the index of the winner. Only a race inside a framework such as LangGraph
+  stores it. Elsewhere a new host gets the results of steps in the recorded order, and so finds the same winner.
 """
 
 from typing import NamedTuple
 
+from .._api_types import JsonObject
 from .._events import step_record
 from .._records._replay_order import ReplayOrder
 from .._records._scope_history import scope_of
 from ._execution import Execution
 from ._race_inboxes import Racer
-from ._scope import Scopes
 
 
 class StoredWinner(NamedTuple):
@@ -21,15 +22,24 @@ class StoredWinner(NamedTuple):
 
     branch: int
     dismissed_branches: list[int]
-    """The losing branches whose inbox steps the race has cancelled, so that they take no messages."""
+    """The losing branches whose inbox steps the race has cancelled, so that they take no user messages."""
 
 
 class WinnerStep:
-    """The step `%race` of one race. In a scope with a replay order, it reads and stores nothing."""
+    """The step `%race` of one race. Outside frameworks, it has no name, and reads and stores nothing."""
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        self._name = _reserve_name(execution.scopes)
+        self._name = ""
+        scopes = execution.scopes
+        order = scopes.order()
+        is_in_framework = not isinstance(order, ReplayOrder)
+        if is_in_framework:
+            self._name = scopes.next_name("%race")
+            # A new host is expected to call each recorded step again. But nobody calls this one, because the race
+            # writes its records directly. So neither the race's scope nor the agent's may wait for that call.
+            order.forget(self._name)
+            scopes.leave_to_framework(self._name)
 
     def read(self) -> StoredWinner | None:
         """Returns the winner, if it is stored already."""
@@ -49,37 +59,17 @@ class WinnerStep:
 
 
 def store_losses(execution: Execution, losers: set[Racer], started_by_race: list[Racer]) -> None:
-    """Stores a `lost` record for each open step of a losing branch. A `Racer` is the task or future of a branch.
-
-    For example, in a race of the steps `a` and `b`, `a` returns while `b` still runs. `a` is then the deciding step,
-    and the record is `{"lost": "b#1", "to": "a#1"}`. Only steps in the scope of the deciding step get a record.
-
-    The record also has `awaitable` if the program can still get the step's result. That is so if the program has
-    passed the branch as a task, and not as a coroutine whose task the race has started.
-    """
+    """Stores a `lost` record for each open step that runs in a losing branch. A `Racer` is the task of a branch."""
     order = execution.scopes.order()
-    deciding_step = order.last_outcome
-    if not deciding_step or order.has_unreplayed_steps:  # a replay stores nothing
+    winning_step = order.last_outcome  # `a` in the example: its result is the last that the code has got
+    if not winning_step or order.has_unreplayed_steps:  # a replay stores nothing
         return
-    # `tasks_around` has the task that has called an open step, and the branches of races in which that task runs.
-    for step, tasks_around in [*execution.tasks_around_step.items()]:
-        losers_around = losers.intersection(tasks_around)
-        if scope_of(step) == scope_of(deciding_step) and losers_around:
-            del execution.tasks_around_step[step]
-            awaitable = {"awaitable": True} if losers_around.isdisjoint(started_by_race) else {}
-            execution.writer.stream(step_record({"lost": step, "to": deciding_step, **awaitable}))
-
-
-def _reserve_name(scopes: Scopes) -> str:
-    """Returns the full name of the step that stores the winner, or "" in a scope with a replay order."""
-    order = scopes.order()
-    if isinstance(order, ReplayOrder):
-        return ""
-    name = scopes.next_name("%race")
-    # On a new host, an order lists the recorded steps that this host must still call. A race never calls `%race`, but
-    # writes its record directly, so the order of its scope must not wait for it.
-    order.forget(name)
-    # The agent's own order can list it, too: if a race ran inside a graph, and its host died before the graph's first
-    # record, the step looks like one of the agent.
-    scopes.leave_to_framework(name)
-    return name
+    for open_step, enclosing_tasks in [*execution.tasks_around_step.items()]:
+        losing_branches = losers.intersection(enclosing_tasks)
+        if scope_of(open_step) != scope_of(winning_step) or not losing_branches:
+            continue
+        del execution.tasks_around_step[open_step]  # a step loses only once
+        record: JsonObject = {"lost": open_step, "to": winning_step}
+        if losing_branches.isdisjoint(started_by_race):
+            record["awaitable"] = True  # the program has made these tasks itself, so it can still get the result
+        execution.writer.stream(step_record(record))

@@ -1,20 +1,13 @@
 """One call of a step, from the call to its result. This is the base class of all kinds of steps.
 
-A step ends with an outcome: a record with its value or its error. `StepCall.finish` chooses where that comes from:
+A step ends with an *outcome*: a record with its value or its error. Suppose that an agent calls the step "charge", a
+tool that must not repeat. `StepCall.finish` looks at what has happened before:
 
-1. An earlier host has stored the outcome. The call replays it, in the recorded order.
-2. The step is a tool or must not repeat, and an earlier run has its outcome. The call copies it. For example, a run
-   executes an approved tool and then fails. If the user approves again, the new run must not execute the tool twice.
-3. A crash has cut the step off, and the step must not repeat. The call stores that it was interrupted.
-4. Otherwise the subclass produces a new outcome.
-
-It uses three objects:
-
-- `self.order` is the replay order of the calling code's scope: the agent, or the function of another step. It hands
-  results to that code one at a time, in the order of the log. `stored_result` waits for the turn of a replayed result,
-  and `new_result` for the turn of a result that this host has just stored.
-- `execution.journal` has what the run's step records say.
-- `execution.fatal` holds the error with which the run must fail. `fatal.check()` raises it if there is one.
+    before this call                                            this call
+    a host has stored the outcome                               returns it, when it is next in the recorded order
+    an earlier run with the same approval has stored it         copies it into this run
+    an attempt has begun, and a crash has cut it off            stores that the step was interrupted
+    nothing                                                     lets the subclass produce the outcome
 """
 
 import asyncio
@@ -49,7 +42,7 @@ class StepCall(ABC):
         repeat: bool = True,
         call_id: str | None = None,
     ) -> None:
-        """`escaped` is the step's name after `escape`. Only a tool has a `call_id`: the id of its tool call.
+        """`escaped` is the step's own name, as records spell it. Only a tool has a `call_id`: the id of its tool call.
 
         `recall` gets the step's last record if the step has ended on another host or in an earlier run.
         """
@@ -57,6 +50,7 @@ class StepCall(ABC):
         self.execution = execution
         self.name = scopes.next_name(escaped)
         self.order = scopes.order()
+        """Hands results to the calling code one at a time, in the order of the log."""
         self._outer = scopes.attempt()
         self._recall = recall
         self._repeat = repeat
@@ -70,27 +64,26 @@ class StepCall(ABC):
         # Register the step: for the end of the run, for the decision to release the run, and for races.
         running = open_steps.begin_step(self.name, self._outer)
         execution.waits.activity.begin_step(self.name, of_agent=not self._outer)
-        # The task that calls the step, and the branches of races in which that task runs.
         execution.tasks_around_step[self.name] = (*racers_around.get(), this_task())
         try:
-            # The probe lets a crash test end this host at the step. Inside a framework such as LangGraph, steps are
-            # matched only by name, so their order does not count.
+            # The probe lets a crash test end this host at the step. It compares the order of steps only outside
+            # frameworks.
             is_ordered = isinstance(self.order, ReplayOrder)
             with execution.held_run.probe.step(self.name, repeat=self._repeat, ordered=is_ordered):
                 return await self._finish_or_record_abort()
-        except Abandoned:
+        except Abandoned:  # this step waits, and the code that has called it has returned without awaiting it
             pass
         finally:
             execution.tasks_around_step.pop(self.name, None)
             execution.waits.activity.end_step(self.name, of_agent=not self._outer)
             open_steps.end(running)
-        # Only an abandoned wait gets here: the agent or the outer step has returned without awaiting it.
-        # A task can keep catching the cancel and calling steps. After too many rounds, `count_rejection` freezes it.
+        # The abandoned wait ends with a cancel. Its task could catch that, and call steps for ever. So these cancels
+        # are counted, and `count_rejection` blocks the task after too many.
         await open_steps.count_rejection()
         raise asyncio.CancelledError
 
     async def finish(self) -> Any:
-        """Returns the step's result, from one of the four sources that the module's docstring lists."""
+        """Returns the step's result. After the special case of a retry, it follows the table at the top."""
         journal, earlier = self.execution.journal, self._earlier_step()
         if journal.is_optional(self.name):
             return await self._replay_optional_outcome()
@@ -113,73 +106,6 @@ class StepCall(ABC):
     async def _produce(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
-    async def _reject_if_too_late(self) -> None:
-        """Raises if no step may begin any more. It also stops the run of an agent that ignores the fatal error."""
-        fatal, open_steps = self.execution.fatal, self.execution.open_steps
-        if fatal.error:
-            fatal.late_calls += 1
-            if fatal.late_calls > _MAX_LATE_CALLS:
-                self.execution.held_run.stop(fatal.error)
-        if rejection := open_steps.rejection(self._outer):
-            await open_steps.reject(rejection)
-
-    async def _replay_optional_outcome(self) -> Any:
-        """Replays an outcome that the retry of a run has inherited as optional: the agent need not call that step.
-
-        Such steps are outside the replay order. But if the agent races two of them, the same one must win as before. So
-        a node can number their records (the field `turn`), and the steps then return in that order.
-        """
-        journal = self.execution.journal
-        self.order.forget(self.name)
-        if journal.has_turns:
-            await self.order.optional_result(journal.finished[self.name].get("turn", 0))
-        return self._replay_outcome(journal.finished[self.name])
-
-    async def _wait_for_turn(self, *, is_stored: bool) -> None:
-        """Waits until the replay order has reached this step."""
-        journal = self.execution.journal
-        await self.order.stored_result(self.name, finished=is_stored)
-        if not is_stored and journal.has_turns and journal.attempt_counts[self.name]:
-            # Let all optional results go first. The code may react to one by cancelling this step, as it did before.
-            await self.order.optional_result(math.inf)
-
-    async def _finish_or_record_abort(self) -> Any:
-        """Calls `finish`. It records a cancel by the agent, and passes a fatal error on to the enclosing steps."""
-        execution = self.execution
-        try:
-            return await self.finish()
-        except RunlogError as error:
-            if error is execution.fatal.error:
-                execution.fail(error)
-            raise
-        except asyncio.CancelledError as error:
-            if not (isinstance(error, Abandoned) or execution.held_run.has_stopped or self._is_outer_cut_off()):
-                self._record_cancel()
-            raise
-
-    def _record_cancel(self) -> None:
-        """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
-        journal = self.execution.journal
-        cancel = None if journal.is_optional(self.name) else self.order.cancel(self.name)
-        if cancel:
-            self.execution.writer.stream(step_record(cancel | self._cancel_fields()))
-        elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
-            self._recall(record)
-
-    def _cancel_fields(self) -> JsonObject:
-        """Returns what an integration adds to the record of a cancel."""
-        return {}
-
-    def _may_have_had_effect(self, earlier: EarlierStep | None) -> bool:
-        """Returns whether an attempt without a known outcome has begun, in this run or in an earlier run."""
-        journal = self.execution.journal
-        # An earlier run's step without an outcome was cut off, unless a `retry` record says how the attempt has ended.
-        return journal.is_cut_off(self.name) or (earlier is not None and not journal.retry_counts[self.name])
-
-    def _is_outer_cut_off(self) -> bool:
-        """Returns whether the outer step was cut off. Its inner steps then store nothing more."""
-        return self._outer is not None and self._outer.is_cut_off
-
     def _earlier_step(self) -> EarlierStep | None:
         """Returns the step of an earlier run whose outcome also counts for this one."""
         journal = self.execution.journal
@@ -188,17 +114,45 @@ class StepCall(ABC):
         # A step that may repeat simply runs again.
         return None if self._repeat else journal.earlier_steps.function_steps.get(self.name)
 
+    async def _replay_optional_outcome(self) -> Any:
+        """Replays an outcome that this run has inherited from the failed run that it retries.
+
+        It is *optional* because its step, such as a refund, began after the failure, so the agent need not call it. It
+        is outside the recorded order. But a race of two such steps must have the same winner as before. So the cluster
+        can number their records (`turn`), and they return in that order.
+        """
+        journal = self.execution.journal
+        self.order.forget(self.name)
+        if journal.has_turns:
+            await self.order.optional_result(journal.finished[self.name].get("turn", 0))
+        return self._replay_outcome(journal.finished[self.name])
+
     def _register_call(self) -> JsonObject:
         """Adds the call to the replay order, and returns the `begin` record that a first attempt would store."""
         begin = {"begin": self.name, **self.order.call(self.name)}
         # `late` marks a step that another task calls after the function of its scope has raised.
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 
+    async def _wait_for_turn(self, *, is_stored: bool) -> None:
+        """Waits until the replay order has reached this step."""
+        journal = self.execution.journal
+        await self.order.stored_result(self.name, finished=is_stored)
+        if not is_stored and journal.has_turns and journal.attempt_counts[self.name]:
+            # This step has begun before, without an outcome. It may have lost a race against an optional step. So let
+            # all of those go first: the code may then cancel this step, as it did before.
+            await self.order.optional_result(math.inf)
+
     async def _store_earlier_outcome(self, begin: JsonObject, outcome: JsonObject) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
         await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
         await self.order.new_result(self.name)
         return self._replay_outcome(outcome)
+
+    def _may_have_had_effect(self, earlier: EarlierStep | None) -> bool:
+        """Returns whether an attempt without a known outcome has begun, in this run or in an earlier run."""
+        journal = self.execution.journal
+        # An earlier run's step without an outcome was cut off, unless a `retry` record says how the attempt has ended.
+        return journal.is_cut_off(self.name) or (earlier is not None and not journal.retry_counts[self.name])
 
     async def _store_interruption(self, begin: JsonObject, earlier: EarlierStep | None) -> Any:
         """Stores that the step was cut off and must not run again."""
@@ -227,14 +181,54 @@ class StepCall(ABC):
 
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the value in an outcome, or raises its error. An interrupted tool returns a message instead."""
-        # `Run.race` reads this to learn which step has decided a race.
-        self.order.last_outcome = self.name
+        self.order.last_outcome = self.name  # tells `Run.race` which step has won
         if record.get("interrupted") and self._call_id is not None:
             return failed_result(record)
         if record.get("interrupted") or "error" in record:
             raise error_of(record, self.execution.held_run.run_id, raised)
-        # A tool's record has `result`, and its value is in `content`. Other records have `value`.
-        return value_of(record) if "result" in record else _copy_of(record.get("value"))
+        is_record_of_tool = "result" in record
+        return value_of(record) if is_record_of_tool else _copy_of(record.get("value"))
+
+    async def _reject_if_too_late(self) -> None:
+        """Raises if no step may begin any more. It also stops the run of an agent that ignores the fatal error."""
+        fatal, open_steps = self.execution.fatal, self.execution.open_steps
+        if fatal.error:
+            fatal.late_calls += 1
+            if fatal.late_calls > _MAX_LATE_CALLS:
+                self.execution.held_run.stop(fatal.error)
+        if rejection := open_steps.rejection(self._outer):
+            await open_steps.reject(rejection)
+
+    async def _finish_or_record_abort(self) -> Any:
+        """Calls `finish`. It records a cancel by the agent, and passes a fatal error on to the enclosing steps."""
+        execution = self.execution
+        try:
+            return await self.finish()
+        except RunlogError as error:
+            if error is execution.fatal.error:
+                execution.fail(error)
+            raise
+        except asyncio.CancelledError as error:
+            if not (isinstance(error, Abandoned) or execution.held_run.has_stopped or self._is_outer_cut_off()):
+                self._record_cancel()
+            raise
+
+    def _record_cancel(self) -> None:
+        """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
+        journal = self.execution.journal
+        cancel = None if journal.is_optional(self.name) else self.order.cancel(self.name)
+        if cancel:
+            self.execution.writer.stream(step_record(cancel | self._cancel_fields()))
+        elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
+            self._recall(record)
+
+    def _cancel_fields(self) -> JsonObject:
+        """Returns what an integration adds to the record of a cancel."""
+        return {}
+
+    def _is_outer_cut_off(self) -> bool:
+        """Returns whether the outer step was cut off. Its inner steps then store nothing more."""
+        return self._outer is not None and self._outer.is_cut_off
 
 
 def _copy_of(value: Any) -> Any:

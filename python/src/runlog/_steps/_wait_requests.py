@@ -7,8 +7,9 @@
 """
 
 import asyncio
+import itertools
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
 from .._api_types import JsonObject
@@ -22,6 +23,7 @@ from .._lease._held_run import HeldRun
 from .._records._exception_codec import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
+_MAX_KEYS = 10_000  # the most children that the cluster watches for one run
 # The cluster accepts a wait of at most 400 days. For a longer wait, the run wakes up and is released again.
 _MAX_AHEAD = 399 * 86_400_000  # in milliseconds
 _WRONG_CALL = ("bad_request", "invalid_event", "too_large")  # the error codes for an invalid call
@@ -146,3 +148,13 @@ def _groups(calls: Sequence[JsonObject]) -> Iterator[list[JsonObject]]:
         size += length
     if group:
         yield group
+
+
+def conditions_of(keys: Iterable[str], *, message: bool) -> JsonObject:
+    """Returns the body of a wait request: the keys of the children to watch, and whether to watch for a message."""
+    conditions: JsonObject = {}
+    if message:
+        conditions["message"] = True
+    if calls := list(itertools.islice(keys, _MAX_KEYS)):
+        conditions["calls"] = calls
+    return conditions

@@ -13,7 +13,7 @@ from .._events import step_record
 from .._records._exception_codec import cause_of
 from ._execution import Execution
 from ._step_call import StepCall
-from ._wait import surroundings_of_caller
+from ._wait_surroundings import surroundings_of_caller
 
 
 class WaitStepCall(StepCall):

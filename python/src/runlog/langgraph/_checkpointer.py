@@ -1,14 +1,13 @@
 """Implements LangGraph's checkpointer interface on the step records of a run.
 
-LangGraph saves the *writes* of each node when it ends, and a *checkpoint* after each superstep (a round of parallel
-nodes). Both become operations, which are the lists that `StateStore` appends to the log and `GraphState.apply` reads.
-The AG-UI events go into the same append, so readers see a message exactly when it is part of the graph's state.
+LangGraph runs a graph in *supersteps*, which are rounds of parallel nodes. It saves the *writes* of each node when the
+node ends, and a *checkpoint* after each superstep. Each becomes an *operation*, a list that `StateStore` appends to the
+log and applies to the state in memory. For example, a superstep with one node stores:
 
-A *namespace* names a graph: it is empty for the outermost graph, and the path of the calling nodes for a subgraph. A
-*task* is one execution of a node.
+    ["writes", thread, namespace, "c1", task_id, [[0, "messages", value]]]
+    ["checkpoint", thread, namespace, "c2", "c1", body, {"messages": value}]
 
-A *rollback* returns the state to an interrupt, because a person has changed a decision after the run failed. It removes
-("takes back") the later messages. The tool calls that had begun cannot be undone. The state keeps them as *effects*.
+The *namespace* names the graph. It is empty for the outermost one, and the path of the calling nodes for a subgraph.
 """
 
 import itertools
@@ -30,56 +29,34 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.constants import START
 
 from .._runtime._threads import running_loop
-from ._drain import DrainHandler
 from ._event_loop_bridge import wait_for
 from ._graph_state import SavedCheckpoint
-from ._live_events import LiveEvents
-from ._message_events import ReaderUpdate
-from ._private_api import ERROR, INTERRUPT, context_of, continue_at_checkpoints, plain_value, waits_for_checkpoints
+from ._private_api import INTERRUPT, continue_at_checkpoints, plain_value, waits_for_checkpoints
 from ._record_format import Operation, SerializedValue, StoredValue
 from ._rejected_attachments import RejectedAttachments
 from ._removed_nodes import divergence
-from ._rolled_back_tool_results import insert_taken_back, settle_operations
-from ._runtime_context import RuntimeContexts
+from ._rolled_back_tool_results import settle_operations
 from ._state_store import StateStore
-from ._steering import SteeringMessages
 from ._stored_checkpoints import StoredCheckpoints, config_of, thread_and_namespace
-from ._untracked_middleware_state import LimitCounters, without_shell
+from ._untracked_middleware_state import without_shell
 from ._write_order import WriteOrder
 
 
 class Saver(BaseCheckpointSaver[int]):
-    """A checkpointer whose checkpoints are step records of one run. It reads those of the run's branch from memory."""
+    """The checkpointer that `checkpointer(run)` returns.
 
-    def __init__(
-        self, store: StateStore, live_events: LiveEvents | None = None, serde: SerializerProtocol | None = None
-    ) -> None:
+    `invoke` uses a subclass, which also writes events for readers.
+    """
+
+    def __init__(self, store: StateStore, serde: SerializerProtocol | None = None) -> None:
         super().__init__(serde=serde)
-        self.store, self._live_events = store, live_events
-        # `contexts`, `drain`, `limit_counters` and `steering` are set by `invoke`, which also passes `live_events`.
-        # All five stay None for the public `checkpointer(run)`.
-        self.contexts: RuntimeContexts | None = None
-        """Stores and restores what nodes write into LangGraph's runtime context, which checkpoints lack."""
-        self.drain: DrainHandler | None = None
-        """Tracks the running nodes, which a host that shuts down lets finish."""
-        self.limit_counters: LimitCounters | None = None
-        """Stores the counters of LangChain's call limits, which checkpoints lack, too."""
-        self.steering: SteeringMessages | None = None
-        """Adds user messages to a running graph."""
-        self.invocation: list[Any] = []
-        """The start of the current `invoke` operation, `["invoke", name, checkpoint id]`. `_invocation` sets it.
-
-        The fourth item is a list of the ids of the messages that the graph has got.
-        """
+        self.store = store
         self.rejected = RejectedAttachments()
         """Replaces the attachments that a model has rejected with placeholders, in each value that is loaded."""
         self.write_order = WriteOrder()
         """Makes a synchronous graph store the writes of its nodes before the checkpoint that contains them."""
-        self.has_cache = False
-        """Whether a graph caches the results of nodes, as set by `_invocation`. A cache hit has no writes."""
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
-        self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
 
     def __deepcopy__(self, _: object) -> "Saver":
         """Returns this object itself, because the copy of a graph or of a config must write to the same run."""
@@ -99,7 +76,7 @@ class Saver(BaseCheckpointSaver[int]):
         """Serializes a value for an operation."""
         try:
             return SerializedValue(*self.serde.dumps_typed(value))
-        except TypeError:  # a `Send` can contain the process of LangChain's ShellToolMiddleware
+        except TypeError:  # the value can contain the running shell of LangChain's ShellToolMiddleware, so omit that
             return SerializedValue(*self.serde.dumps_typed(without_shell(value)))
 
     def load(self, stored: StoredValue) -> Any:
@@ -108,45 +85,12 @@ class Saver(BaseCheckpointSaver[int]):
         value = plain_value(self.serde.loads_typed(serialized))
         return self.rejected.replace_in(value)
 
-    def first_step(self, namespace: str) -> int | None:
-        """Returns the superstep at which this run has begun or resumed a graph, if an earlier host has stored one.
-
-        `recursion_limit` counts from that superstep, so that a change of host does not reset the limit.
-        """
-        held_run = self.store.execution.held_run
-        continues = held_run.lease_number > 1 or held_run.is_retry
-        return self.stored.first_step_of_run(namespace) if self._live_events and continues else None
-
-    def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
-        """Reports whether a subgraph is called anew, and does not resume the call of its newest checkpoint."""
-        return self.stored.is_new_call(config, newest)
-
-    def check_nodes(self, saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> None:
-        """Fails the run as diverged if a checkpoint needs a node that the graph lacks. Any thread may call this."""
-        execution = self.store.execution
-        if not (error := divergence(saved, nodes, channels)):
-            return
-        if running_loop() is execution.held_run.loop:
-            execution.fail(error)
-        else:
-            execution.held_run.loop.call_soon_threadsafe(execution.fail, error)
-        raise error
-
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        if not self._live_events:
-            # This is the public `checkpointer(run)`. A check (a read-only replay) must stop here, before any node runs.
-            await self.store.execution.stop_if_check_is_done()
+        await self.store.execution.stop_if_check_is_done()  # a read-only replay must stop before any node runs
         thread, namespace = thread_and_namespace(config)
         self.opened.add(namespace)
-        if self.contexts:
-            self.contexts.restore(namespace, context_of(config))
-        id = get_checkpoint_id(config) or self.store.state.newest_checkpoint(thread, namespace)
-        if id is None or id not in self.store.state.checkpoints[thread, namespace]:
-            return None
-        found = self.stored.get(thread, namespace, id)
-        if self._live_events and id == self.store.state.newest_checkpoint(thread, namespace):
-            return self._continue_at(found, namespace, id, self._live_events)
-        return found
+        id = self._find_checkpoint(config)
+        return None if id is None else self.stored.get(thread, namespace, id)
 
     async def alist(
         self,
@@ -172,72 +116,17 @@ class Saver(BaseCheckpointSaver[int]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        thread, namespace = thread_and_namespace(config)
-        checkpoint = _with_plain_values(checkpoint)
-        parent_id = get_checkpoint_id(config)
-        parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
-
-        # Add the messages that no node writes: those that a rollback has removed, and those of the run's inbox.
-        restored = self._insert_taken_back(namespace, checkpoint) if self._live_events else []
-        steering_ids: list[str] = []
-        if self.steering and parent_id:
-            steering_ids = await self.steering.add(namespace, parent_id, checkpoint)
-
-        # LangGraph reports its own changes in `new_versions`. It does not know of these messages, nor of in-place
-        # edits.
-        changed_channels = {*new_versions, *restored}
-        if steering_ids or namespace in self._edited:
-            changed_channels.add("messages")
-        self._edited.discard(namespace)
-        reused = _reusable_values(parent, changed_channels)
-        is_after_nodes = metadata.get("source") == "loop"  # and not after an input or `update_state`
-        update = self._update_for_checkpoint(
-            namespace, checkpoint, reused, may_be_cached=is_after_nodes and not restored
-        )
-
-        values = self._dump_values(checkpoint, reused)
-        body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
-        operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
-        # `told` records that the rolled-back messages of a channel are in the state again.
-        operations += [["told", namespace, channel] for channel in restored]
-        if steering_ids:  # record that the graph has got these messages of the conversation
-            operations.append([*self.invocation, steering_ids])
-        await self.store.commit(operations, update.events, corrections=update.corrections)
-        return config_of(thread, namespace, checkpoint["id"])
+        checkpoint = with_plain_values(checkpoint)
+        reused = reusable_values(self._parent_of(config), {*new_versions})
+        await self.store.commit([self._checkpoint_operation(config, checkpoint, metadata, reused)])
+        return config_of(*thread_and_namespace(config), checkpoint["id"])
 
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
-        thread, namespace = thread_and_namespace(config)
-        # A checkpoint follows the input of a graph (the task START), and the last node of a superstep. In these two
-        # cases, the writes and the checkpoint can share one append.
-        ends_superstep = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
+        expects_checkpoint = self._is_checkpoint_next(config, task_id, task_path)
         self.write_order.written(task_id)
-        writes = self._with_edits(namespace, writes, task_id)
-        update = (
-            self._live_events.of_writes(namespace, writes, task_id, task_path) if self._live_events else ReaderUpdate()
-        )
-
-        operations: list[Operation] = [
-            ["writes", thread, namespace, get_checkpoint_id(config), task_id, self._dump_writes(writes)],
-            *_interrupt_operations(writes),
-        ]
-        # If these writes have the result of an effect, the state forgets ("settles") that effect.
-        operations += settle_operations(writes, self.store.state.effects)
-        if self.contexts:
-            operations += self.contexts.end_node(task_id, writes)
-
-        # A correction changes a message that readers have got. It must keep the arguments of effects, whose tools have
-        # begun already.
-        corrections = [
-            correction._replace(started_calls=frozenset(self.store.state.effects)) for correction in update.corrections
-        ]
-        counters = self.limit_counters.take_unstored(namespace, task_id) if self.limit_counters else []
-        await self.store.commit(
-            operations, update.events, corrections=corrections, counters=counters, expects_checkpoint=ends_superstep
-        )
-        if self.drain:
-            self.drain.writes_stored(task_id)
+        await self.store.commit(self._writes_operations(config, writes, task_id), expects_checkpoint=expects_checkpoint)
 
     async def adelete_thread(self, thread_id: str) -> None:
         """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""
@@ -269,16 +158,67 @@ class Saver(BaseCheckpointSaver[int]):
         finally:  # the loop can have ended
             self.write_order.written(task_id)
 
-    def _continue_at(self, saved: CheckpointTuple, namespace: str, id: str, live_events: LiveEvents) -> CheckpointTuple:
-        """Prepares the checkpoint at which a graph continues. Readers have its messages and its writes already."""
-        # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
-        # decision from the writes, or the node would use it for two interrupts.
-        writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
-        live_events.record_state(namespace, saved.checkpoint["channel_values"])
-        for _, channel, value in writes:
-            live_events.record_writes(namespace, [(channel, value)])
-        counter_writes = self.limit_counters.writes(namespace) if self.limit_counters else []
-        return saved._replace(pending_writes=writes + counter_writes)
+    # LangGraph's loop calls the next three methods through the patch at the end of this file.
+
+    def first_step(self, namespace: str) -> int | None:
+        """Returns the superstep from which `recursion_limit` counts, or None to leave that to LangGraph."""
+        return None
+
+    def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
+        """Reports whether a subgraph is called anew, and does not resume the call of its newest checkpoint."""
+        return self.stored.is_new_call(config, newest)
+
+    def check_nodes(self, saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> None:
+        """Fails the run as diverged if a checkpoint needs a node that the graph lacks. Any thread may call this."""
+        execution = self.store.execution
+        if not (error := divergence(saved, nodes, channels)):
+            return
+        if running_loop() is execution.held_run.loop:
+            execution.fail(error)
+        else:
+            execution.held_run.loop.call_soon_threadsafe(execution.fail, error)
+        raise error
+
+    def _find_checkpoint(self, config: RunnableConfig) -> str | None:
+        """Returns the id of the checkpoint that a config names, by default the newest one, if it exists."""
+        thread, namespace = thread_and_namespace(config)
+        id = get_checkpoint_id(config) or self.store.state.newest_checkpoint(thread, namespace)
+        if id is None or id not in self.store.state.checkpoints[thread, namespace]:
+            return None
+        return id
+
+    def _parent_of(self, config: RunnableConfig) -> SavedCheckpoint | None:
+        """Returns the parent of the checkpoint that is saved with this config."""
+        return self.store.state.checkpoints[thread_and_namespace(config)].get(get_checkpoint_id(config) or "")
+
+    def _checkpoint_operation(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        reused: dict[str, StoredValue],
+    ) -> Operation:
+        thread, namespace = thread_and_namespace(config)
+        values = self._dump_values(checkpoint, reused)
+        body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
+        return ["checkpoint", thread, namespace, checkpoint["id"], get_checkpoint_id(config), body, values]
+
+    def _is_checkpoint_next(self, config: RunnableConfig, task_id: str, task_path: str) -> bool:
+        """Reports whether a checkpoint follows the writes of a task at once, so that both can share one append."""
+        _, namespace = thread_and_namespace(config)
+        is_graph_input = task_path.endswith(START)
+        return is_graph_input or self.write_order.ends_step(namespace, task_id)
+
+    def _writes_operations(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str
+    ) -> list[Operation]:
+        thread, namespace = thread_and_namespace(config)
+        return [
+            ["writes", thread, namespace, get_checkpoint_id(config), task_id, self._dump_writes(writes)],
+            *_interrupt_operations(writes),
+            # The state lists the tool calls of failed runs whose results the graph lacks. These writes may bring one.
+            *settle_operations(writes, self.store.state.effects),
+        ]
 
     def _dump_values(self, checkpoint: Checkpoint, reused: dict[str, StoredValue]) -> dict[str, Any]:
         return {
@@ -293,48 +233,15 @@ class Saver(BaseCheckpointSaver[int]):
             for index, (channel, value) in enumerate(writes)
         ]
 
-    def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
-        """Adds a write for the messages that a guardrail has changed in place without returning them.
 
-        LangGraph's own result has such an edit, so the stored state needs it, too.
-        """
-        edited = self._live_events.edited_in_place(task_id) if self._live_events else []
-        if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
-            return writes
-        self._edited.add(namespace)
-        return [*writes, ("messages", edited)]
-
-    def _update_for_checkpoint(
-        self, namespace: str, checkpoint: Checkpoint, reused: Collection[str], *, may_be_cached: bool
-    ) -> ReaderUpdate:
-        """Records the messages of a checkpoint. It returns events only for messages that come from the node cache."""
-        values = {name: value for name, value in checkpoint["channel_values"].items() if name not in reused}
-        if self._live_events and self.has_cache and may_be_cached:
-            return self._live_events.of_cached(namespace, values)
-        if self._live_events:
-            self._live_events.record_state(namespace, values)
-        return ReaderUpdate()
-
-    def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
-        """Puts messages that a rollback has removed into the checkpoint again, and returns the changed channels."""
-        changed = []
-        for (saved_namespace, channel), (last_id, stored) in self.store.state.taken_back_messages.items():
-            if saved_namespace != namespace:
-                continue
-            messages = checkpoint["channel_values"].get(channel)
-            if isinstance(messages, list) and insert_taken_back(messages, last_id, self.load(stored)):
-                changed.append(channel)
-        return changed
-
-
-def _with_plain_values(checkpoint: Checkpoint) -> Checkpoint:
+def with_plain_values(checkpoint: Checkpoint) -> Checkpoint:
     """Returns a copy of a checkpoint without the wrappers that some channels put around their values."""
     copied = checkpoint.copy()
     copied["channel_values"] = {name: plain_value(value) for name, value in copied["channel_values"].items()}
     return copied
 
 
-def _reusable_values(parent: SavedCheckpoint | None, changed_channels: set[str]) -> dict[str, StoredValue]:
+def reusable_values(parent: SavedCheckpoint | None, changed_channels: set[str]) -> dict[str, StoredValue]:
     """Returns the stored values of the parent checkpoint that need not be serialized again."""
     if not parent:
         return {}
@@ -348,5 +255,7 @@ def _interrupt_operations(writes: Sequence[tuple[str, Any]]) -> Iterator[Operati
             yield ["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]]
 
 
-# Monkey-patches LangGraph's loop for graphs with this checkpointer.
-continue_at_checkpoints(Saver, Saver.first_step, Saver.is_new_call, Saver.check_nodes)
+# Monkey-patches LangGraph's loop for graphs with this checkpointer. The lambda lets a subclass override its method.
+continue_at_checkpoints(
+    Saver, lambda saver, namespace: saver.first_step(namespace), Saver.is_new_call, Saver.check_nodes
+)

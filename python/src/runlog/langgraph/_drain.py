@@ -1,12 +1,13 @@
 """Lets a drain, the graceful stop of a host, end a graph at a point where a new host loses no work.
 
-A drain waits for everything that has begun in `execution.drain_gate`. This module registers each running node there,
-and holds new nodes back. To *cut off* a node means to stop waiting for it, so that a new host runs it again.
+A drain waits until the running nodes have stored their writes, and no new node begins. But a node can contain a whole
+subgraph, which could take long. For example, the node `outer` runs a subgraph, whose node `inner` is about to begin.
+The *namespace* of `inner` is `outer:TASK_ID|inner:TASK_ID`, and `outer` is *around* it. There are two cases:
 
-A *namespace* is LangGraph's path of a node, such as `outer:TASK_ID|inner:TASK_ID`. The node `outer` is *around* this
-namespace.
-
-`held_run.probe` only tells test tools, such as the crash test, what a node does. It has no effect on the drain.
+- `outer` has only called the subgraph. The drain *cuts it off*: it stops waiting for `outer`, and `inner` does not
+  begin. A new host runs `outer` again, and the subgraph continues at its checkpoint.
+- The code of `outer` has itself called a model or a tool, which a new host would repeat. So `outer` must finish, and
+  `inner` begins.
 """
 
 import asyncio
@@ -17,56 +18,40 @@ from typing import Any
 from langchain_core.callbacks import BaseCallbackHandler
 
 from .._steps._execution import Execution
-from ._namespaces import node_namespace
+from ._namespaces import graph_of, node_namespace
 from ._runtime_context import RuntimeContexts
 
 
 class DrainHandler(BaseCallbackHandler):
-    """For a drain, a node is a step: a running node finishes and is stored, and no new node begins.
-
-    A node can contain a whole agent, as a subgraph or as steps. The drain may cut such a node off, because the inner
-    work is stored. But a new host runs the node again from its start. So a node must finish if its own code has called
-    a model or a tool.
-    """
+    """Registers the running nodes in `drain_gate`, for which a drain waits. `probe` only informs the crash test."""
 
     run_inline = True
 
     def __init__(self, execution: Execution, contexts: RuntimeContexts, stored_graphs: set[str]) -> None:
         """`stored_graphs` has the namespaces of the graphs that use the run's checkpointer."""
         self._execution, self._contexts, self._stored_graphs = execution, contexts, stored_graphs
-        # By the namespace of each running node: whether it has called a model or a tool, and so cannot be cut off.
+        # The keys are the namespaces of all running nodes. A node runs until its writes are stored.
         self._must_finish: dict[str, bool] = {}
-        self._namespaces: dict[uuid.UUID, str] = {}  # of the nodes that have not returned, by LangChain's run id
+        self._unreturned_nodes: dict[uuid.UUID, str] = {}  # their namespaces, by LangChain's run id
 
     async def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
-        """Holds a new node back during a drain. Otherwise it records that the node runs.
-
-        It skips the nodes of a graph that has no checkpoints or runs in another OS thread. The node around that graph
-        stands for them.
-        """
+        """Holds a new node back during a drain. Otherwise it records that the node runs."""
         namespace = node_namespace(details)
-        if not namespace or asyncio.get_running_loop() is not self._execution.held_run.loop:
+        if not namespace or not self._is_tracked(namespace, details["metadata"]):
             return
-        # LangGraph ends the path of a `@task` of its functional API with True.
-        is_task = details["metadata"].get("langgraph_path", [None])[-1] is True
-        graph = namespace.rpartition("|")[0]
-        if not is_task and graph not in self._stored_graphs:
-            return
-        # During a drain, the node waits here if the nodes around its graph can be cut off. If they must finish, it
-        # begins, because they need it.
-        await self._execution.wait_until_step_may_begin(lambda: self.cut_off(graph))
+        await self._execution.wait_until_step_may_begin(lambda: self.cut_off(graph_of(namespace)))
         self._must_finish[namespace] = False
-        self._namespaces[run_id] = namespace
+        self._unreturned_nodes[run_id] = namespace
         self._execution.drain_gate.begin(namespace)
         self._execution.held_run.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         # The node has returned, but the drain still waits for it until `writes_stored`.
-        if namespace := self._namespaces.pop(run_id, None):
+        if namespace := self._unreturned_nodes.pop(run_id, None):
             self._execution.held_run.probe.node("after", namespace)
 
     async def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
-        if namespace := self._namespaces.pop(run_id, None):
+        if namespace := self._unreturned_nodes.pop(run_id, None):
             self._end(namespace)
 
     def on_chat_model_start(self, serialized: Any, messages: Any, **details: Any) -> None:
@@ -105,15 +90,25 @@ class DrainHandler(BaseCallbackHandler):
         return node in (self._nodes_around(namespace) or self._must_finish)
 
     def writes_stored(self, task_id: str) -> None:
-        """Ends the drain's wait for the node with this task id, because its writes are stored.
-
-        An empty id matches all nodes. `invoke` passes it when the graph has ended.
-        """
+        """Ends the drain's wait for the node with this task id."""
         for namespace in [*self._must_finish]:
             if namespace.endswith(task_id):
                 self._end(namespace)
-                if task_id:
-                    self._execution.held_run.probe.node("stored", namespace)
+                self._execution.held_run.probe.node("stored", namespace)
+
+    def end_all_nodes(self) -> None:
+        """Ends the drain's wait for any node, because the graph has ended."""
+        for namespace in [*self._must_finish]:
+            self._end(namespace)
+
+    def _is_tracked(self, namespace: str, metadata: dict[str, Any]) -> bool:
+        """Reports whether the drain waits for a node itself. Otherwise the node around its graph stands for it."""
+        is_in_other_thread = asyncio.get_running_loop() is not self._execution.held_run.loop
+        if is_in_other_thread:
+            return False
+        # LangGraph ends the path of a `@task` of its functional API with True.
+        is_task = metadata.get("langgraph_path", [None])[-1] is True
+        return is_task or graph_of(namespace) in self._stored_graphs
 
     def _end(self, namespace: str) -> None:
         self._must_finish.pop(namespace, None)

@@ -1,12 +1,11 @@
-"""Coordinates the tool calls of a graph's nodes. The wrapper `durable_tools` passes each call to this module.
+"""Coordinates the tool calls of a graph's nodes. The wrapper `durable_tools` passes each call to `ToolCalls.perform`.
 
-LangGraph saves a node's results only when the whole node has ended. If one of two parallel tool calls raises an
-interrupt, or its host dies, the node runs again and would repeat the finished call. So each call gets a key by which it
-is recognized (`CallKeys`), and runs as a step that stores its result at once (`ToolSteps`).
+LangGraph saves a node's results only when the whole node has ended. For example, a node calls `search` and `pay` in
+parallel. `search` returns, and `pay` raises an interrupt. After the decision, the node runs again, and would repeat
+`search`. So each call gets a key by which it is recognized (`CallKeys`), and runs as a step that stores its result at
+once (`ToolSteps`). The second `search` finds that result. The same happens after a crash.
 
-A *namespace* is LangGraph's path of a running node, such as `agent:ID|tools:ID`. An *invocation* is one call of
-`invoke`. `no_repeat` has the names of the tools that must not run again after a crash has cut them off. A *drain* is
-the graceful stop of a host. It can cut a node off, which a new host then runs again.
+A *namespace* is LangGraph's path of a running node, such as `agent:ID|tools:ID`.
 """
 
 import asyncio
@@ -19,27 +18,28 @@ from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.runnables import RunnableConfig
-from langgraph.config import get_config
-from langgraph.errors import GraphBubbleUp, GraphInterrupt
+from langgraph.errors import GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from .._api_types import JsonObject
 from .._records._failures import has_failed_a_step
 from .._runtime._determinism_warnings import check_pause
 from .._runtime._task_factory import this_task
-from .._steps._scope import Framework, current_framework, escape
+from .._steps._framework import current_framework
+from .._steps._scope import escape
 from .._tool_call_ids import logged_id
 from ._callback_handler_group import handlers_in
 from ._checkpointer import Saver
 from ._decision_consent import Decisions
 from ._drain import DrainHandler
-from ._enclosing_tool_calls import innermost_call, is_no_repeat_in_outer_agent, is_outside_no_repeat_tools
+from ._enclosing_tool_calls import is_no_repeat_in_outer_agent
 from ._human_in_the_loop import edit_of
 from ._live_events import LiveEvents
 from ._message_lookup import results_in
 from ._namespaces import graph_of, node_namespace
-from ._private_api import checkpointer_of
+from ._no_repeat_checks import check_has_checkpoints, unwrapped_tool_error
 from ._runtime_context import RuntimeContexts
+from ._steps_in_nodes import framework_for_nodes
 from ._tool_call import CallKeys, DurableCall, Execute, Result
 from ._tool_call_recovery import EarlierCalls
 from ._tool_interrupts import ToolInterrupts
@@ -47,7 +47,7 @@ from ._tool_steps import ToolSteps
 
 
 class ToolCalls(BaseCallbackHandler):
-    """The tool calls of one invocation. As a callback handler, it also learns when their nodes begin and end."""
+    """The tool calls of one `invoke`. As a callback handler, it also learns when their nodes begin and end."""
 
     run_inline = True
     raise_error = True
@@ -71,20 +71,48 @@ class ToolCalls(BaseCallbackHandler):
         self._interrupts = ToolInterrupts(saver, decisions)
         self._steps = ToolSteps(saver, live_events, contexts, drain, earlier, self._interrupts, timeout)
         self.loop = self._execution.held_run.loop
-        # Tells the steps inside nodes how to name themselves, which exceptions are pauses, and when a drain ends them.
-        self._framework = Framework(
-            self._current_namespace,
-            pauses=(GraphBubbleUp,),
-            # In a drain, the host need not wait for the caller's nodes if a new host can run them again.
-            cut_off=lambda: drain.cut_off(self._current_namespace()),
-            encloses=lambda node: drain.encloses(node, self._current_namespace()),
-            # On the same condition, the host may release the run while the caller waits.
-            can_release=lambda: drain.can_cut_off(self._current_namespace()),
-        )
-        self._fatal: Exception | None = None
-        # By the namespace of a node, and the id of a tool call.
+        self._framework = framework_for_nodes(saver.store, drain)
+        self._fatal: Exception | None = None  # ends this `invoke`. The run goes on if the agent catches it
+        # By the namespace of a node, and the id of a tool call. A running call holds its lock.
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._nodes: dict[uuid.UUID, str] = {}  # the namespace of each running node, by LangChain's run id
+
+    async def perform(self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str]) -> Result:
+        """Returns the stored result of a tool call, or runs the tool.
+
+        `no_repeat` has the names of the tools that must not run again after a crash has cut them off.
+        """
+        namespace = request.runtime.config["configurable"]["checkpoint_ns"]
+        call_id = logged_id(request.tool_call["id"] or "")
+        edit = edit_of(request, self._store.resume_values())  # the `name` and `args` that an approver has set
+        name = (edit or request.tool_call)["name"]
+        repeat = name not in no_repeat and not is_no_repeat_in_outer_agent(name)
+
+        with self.fatal():
+            if not repeat:
+                check_has_checkpoints(name, request.runtime.config, self._saver)
+        # No tool may begin after the run, or the step around this call, has stopped.
+        open_steps, outer = self._execution.open_steps, self._execution.scopes.attempt()
+        if rejection := open_steps.rejection(outer):
+            await open_steps.reject(rejection)
+
+        key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
+        graph = graph_of(namespace)
+        is_hidden = self._live_events.is_call_hidden(graph, call_id)  # whether the run's readers are not shown it
+        call = DurableCall(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
+        try:
+            with open_steps.running(self._steps.step_name(call_id), outer), self.as_current():
+                async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
+                    result = await self._steps.result_of(call)
+        except GraphInterrupt as interrupt:
+            # Let the parallel calls of the node end first, so that a person gets all their interrupts together.
+            await self._wait_for_calls(namespace)
+            raise self.interrupts_of(namespace) or interrupt from None
+        except Exception:
+            self._keys.release(call)  # a retry by middleware must get the same key
+            raise
+        self._live_events.record_results(graph, results_in(result))
+        return result
 
     @contextmanager
     def as_current(self) -> Iterator[None]:
@@ -120,40 +148,6 @@ class ToolCalls(BaseCallbackHandler):
         """Returns the id of the tool call that has raised an interrupt, if readers have that call."""
         return self._interrupts.call_ids.get(interrupt_id)
 
-    async def perform(self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str]) -> Result:
-        """Returns the stored result of a tool call, or runs the tool. Identical call ids in a node take turns."""
-        namespace = request.runtime.config["configurable"]["checkpoint_ns"]
-        call_id = logged_id(request.tool_call["id"] or "")
-        edit = edit_of(request, self._store.resume_values())  # the `name` and `args` that an approver has set
-        name = (edit or request.tool_call)["name"]
-        repeat = name not in no_repeat and not is_no_repeat_in_outer_agent(name)
-
-        with self.fatal():
-            if not repeat:
-                self._check_protection(name, request.runtime.config)
-        # No tool may begin after the run, or the step around this call, has stopped.
-        open_steps, outer = self._execution.open_steps, self._execution.scopes.attempt()
-        if rejection := open_steps.rejection(outer):
-            await open_steps.reject(rejection)
-
-        key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
-        graph = graph_of(namespace)
-        is_hidden = self._live_events.is_call_hidden(graph, call_id)  # whether the run's readers are not shown it
-        call = DurableCall(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
-        try:
-            with open_steps.running(self._steps.step_name(call_id), outer), self.as_current():
-                async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
-                    result = await self._steps.result_of(call)
-        except GraphInterrupt as interrupt:
-            # Let the parallel calls of the node end first, so that a person gets all their interrupts together.
-            await self._wait_for_calls(namespace)
-            raise self.interrupts_of(namespace) or interrupt from None
-        except Exception:
-            self._keys.release(call)  # a retry by middleware must get the same key
-            raise
-        self._live_events.record_results(graph, results_in(result))
-        return result
-
     async def finish(self) -> None:
         """Waits for all tool calls. Then it stores the failures of the calls that nothing has retried."""
         for namespace in [*self._locks]:
@@ -181,73 +175,26 @@ class ToolCalls(BaseCallbackHandler):
             self._keys.restart_node(namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        """Raises the interrupts of a node's tool calls, or else corrects the tool results in its outputs.
-
-        The interrupts are raised again here, because a ToolNode with `handle_tool_errors=True` swallows them as errors.
-        """
         if namespace := self._nodes.pop(run_id, None):
             self.check()
+            # A ToolNode with `handle_tool_errors=True` swallows interrupts as errors, so raise them again.
             if interrupts := self.interrupts_of(namespace):
                 raise interrupts
-            # A failed run may have executed a call that a person has since denied or edited. Its real result counts.
+            # Suppose that a run has executed an approved call and failed, and a person now denies or edits that call.
+            # It has happened anyway, so the node must return its real result.
             self._earlier.replace_rejections(outputs)
             self._earlier.remove_edit_notices(outputs)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
-            # Warn if the node has called a step before its interrupt, because that step will run again. The names of
-            # the node's steps begin with `NAMESPACE#1/`.
-            check_pause(f"{escape(namespace)}#1", self._execution.journal.attempt_counts)
+            # Warn if the node has called a step before its interrupt, because that step will run again.
+            scope_of_node = f"{escape(namespace)}#1"
+            check_pause(scope_of_node, self._execution.journal.attempt_counts)
 
     def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
-        """Raises if an inner agent runs a tool of `no_repeat` without `durable_tools`.
-
-        An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents.
-        """
-        name = serialized.get("name", "")
-        if not is_outside_no_repeat_tools() or not is_no_repeat_in_outer_agent(name):
-            return
-        # With `durable_tools`, the innermost enclosing call is this tool's own call, so it has the same namespace.
-        enclosing = innermost_call()
-        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", enclosing.namespace)
-        is_called_by_model = bool(details.get("tool_call_id"))
-        if is_called_by_model and namespace != enclosing.namespace:
+        if error := unwrapped_tool_error(serialized.get("name", ""), details):
             with self.fatal():
-                raise ValueError(
-                    f"no_repeat cannot protect the tool {name} in the agent inside the tool "
-                    f"{enclosing.request.tool_call['name']}. Give that agent durable_tools, too"
-                )
-
-    def _current_namespace(self) -> str:
-        """Returns the namespace of the running node, which becomes the prefix of step names.
-
-        Steps are numbered per node. A count for the whole graph would differ on a new host, which skips finished nodes.
-        """
-        try:
-            return str(get_config()["configurable"]["checkpoint_ns"])
-        except KeyError:  # a logging filter calls this between two nodes, and a chain has called the graph
-            return ""
-        except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
-            return self._store.state.newest_checkpoint(self._execution.held_run.thread_id) or ""
-
-    def _check_protection(self, name: str, config: RunnableConfig) -> None:
-        """Raises if a new host would not recognize the call of a `no_repeat` tool, and so would run it again.
-
-        A call inside another `no_repeat` tool is safe anyway, because that outer tool does not run again.
-        """
-        if is_outside_no_repeat_tools() and not self._has_checkpoints(config):
-            raise ValueError(
-                f"no_repeat cannot protect the tool {name}, because its graph does not use "
-                "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
-            )
-
-    def _has_checkpoints(self, config: RunnableConfig) -> bool:
-        """Reports whether a node's graph uses the run's checkpointer. If not, a new host gets new tool call ids."""
-        # LangGraph ends the path of a `@task` of its functional API with True.
-        is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True
-        graph = graph_of(config["configurable"]["checkpoint_ns"])
-        # `opened` has the graphs that have begun or continued with this checkpointer.
-        return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
+                raise error
 
     async def _wait_for_calls(self, namespace: str) -> None:
         """Waits until the tool calls that are running in a node have ended."""

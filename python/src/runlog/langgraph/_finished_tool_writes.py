@@ -58,7 +58,7 @@ def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:
     ended = {task_id: writes for task_id, writes in tasks.items() if results_in(writes)}
     yield from ended.values()
     # These are the stored results of single tool calls. `node` is a namespace, which contains the task id.
-    for node, stored in saver.store.state.results_of_step:
+    for node, stored in saver.store.state.results_since_checkpoint:
         if not any(task_id in node for task_id in ended):
             yield writes_in(saver.load(stored))
 

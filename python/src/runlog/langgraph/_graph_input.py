@@ -1,63 +1,31 @@
 """Makes the input of a graph from the conversation in the log.
 
 The conversation has AG-UI messages, and the graph's state has LangChain messages. The state lasts from run to run, so
-an input must have only what the state lacks. This module selects those messages and converts them. A reply has
-different ids on the two sides, so replies are compared by their text and their tool calls.
+an input must have only what the state lacks. In this example, `Q` is a user message, and `A` is a reply:
 
-A tool call can have two ids, too. `provider_id` is the one that the model knows. `logged_id` is the one in the log,
-which is a hash if the provider's id is too long.
+    conversation    Q1 A1 Q2 A2 Q3      the graph has written A1, and another agent has written A2
+    state           Q1 A1
+    input                 Q2 A2 Q3
 
-In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
+A reply has different ids on the two sides, so replies are compared by their text and their tool calls.
 """
 
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
+from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 
 from .._api_types import JsonObject
-from .._events import as_text, parse_object
+from .._events import parse_object
 from .._prompt_sanitizing import (
-    ATTACHMENT_PLACEHOLDER,
     MISSING_RESULT,
-    part_or_placeholder,
     readable_messages,
-    source_of,
     with_placeholders,
 )
-from .._tool_call_ids import logged_id, provider_id
+from .._tool_call_ids import provider_id
+from ._conversation_tool_results import is_same_call_id, result_for
 from ._message_lookup import call_ids_in
-
-_BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
-
-
-def human_message(message: JsonObject) -> HumanMessage:
-    """Converts the AG-UI message of a user."""
-    content = message.get("content") or ""
-    return HumanMessage(content if isinstance(content, str) else [_block(part) for part in content], id=message["id"])
-
-
-def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
-    """Converts edited LangChain content back to AG-UI parts. Attachments come from `before`, the original parts."""
-    if isinstance(content, str):
-        return content
-    originals = before if isinstance(before, list) else []
-    parts: list[JsonObject] = []
-    for index, block in enumerate(content):
-        if block == ATTACHMENT_PLACEHOLDER and len(originals) == len(content):
-            parts.append(originals[index])  # only the model gets the placeholder
-        else:
-            parts += _parts_for(block, originals)
-    return parts
-
-
-def _parts_for(block: Any, originals: list[JsonObject]) -> list[JsonObject]:
-    """Returns at most one part. For an attachment, it is the first original part that converts to this block."""
-    if isinstance(block, str):
-        return [{"type": "text", "text": block}]
-    if block.get("type") == "text":
-        return [{"type": "text", "text": block["text"]}]
-    return [part for part in originals if _block(part_or_placeholder(part)) == block][:1]
+from ._user_message_content import human_message
 
 
 def new_for_graph(
@@ -65,11 +33,8 @@ def new_for_graph(
 ) -> list[JsonObject]:
     """Returns the messages that the graph lacks: new user messages, and replies that it has not written.
 
-    Such replies were imported, or come from another agent. They count only after the last message in `given`, which has
-    the ids of the messages that the graph has got as input. `run_ids` has the runs that have executed the graph.
-
-    For example, the conversation is `Q1 A1 Q2 A2 Q3`. The graph has got `Q1` and has written `A1`. Another agent has
-    replied to `Q2` with `A2`. The result is `Q2 A2 Q3`.
+    `given` has the ids of the messages that the graph has got as input, such as `Q1`. The replies of others count only
+    after the last of these. `run_ids` has the runs that have executed the graph.
     """
     last_given = max((index for index, message in enumerate(conversation) if message["id"] in given), default=-1)
     new = []
@@ -162,7 +127,7 @@ def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[
 def _result_of(call: JsonObject, conversation: Sequence[JsonObject]) -> ToolMessage:
     results = [message for message in conversation if message.get("toolCallId") == call["id"]]
     result = result_for(call["id"], results, MISSING_RESULT)
-    result.tool_call_id = provider_id(call)
+    result.tool_call_id = provider_id(call)  # the id that the model knows, which can differ from the one in the log
     return result
 
 
@@ -170,65 +135,3 @@ def _arguments(text: str) -> JsonObject:
     """Parses the arguments of a call. LangChain needs an object, so any other text is wrapped in one."""
     arguments = parse_object(text or "{}")
     return {"incomplete": text} if arguments is None else arguments
-
-
-def missing_results(state: Sequence[Any], conversation: Sequence[JsonObject]) -> list[ToolMessage]:
-    """Returns results for the calls that the last run has left open, because models reject a call without one.
-
-    That run was lost, failed or was cancelled, or the user has sent a new message instead of a decision.
-
-    For example, the state ends with a reply that has the calls `c1` and `c2`, and with the result of `c1`. This returns
-    one result, for `c2`: the one in the conversation if it has one, and otherwise an error.
-    """
-    # Go back over the results at the end of the state, to the reply that has made the calls.
-    with_result = set()
-    for message in reversed(state):
-        if isinstance(message, ToolMessage):
-            with_result.add(message.tool_call_id)
-        elif isinstance(message, AIMessage):
-            missing = [call["id"] for call in message.tool_calls if call["id"] not in with_result]
-            return [result_for(call_id, conversation, MISSING_RESULT) for call_id in missing]
-        else:
-            break
-    return []
-
-
-def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwise: str) -> ToolMessage:
-    """Returns the conversation's result for the newest call with an id, or else an error with the text `otherwise`."""
-    for message in reversed(conversation):
-        if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id):
-            return ToolMessage(as_text(message["content"]), tool_call_id=call_id)
-        if any(is_same_call_id(call["id"], call_id) for call in message.get("toolCalls", ())):
-            break  # this is the call itself, so older results with that id belong to other calls
-    return ToolMessage(otherwise, tool_call_id=call_id, status="error")
-
-
-def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
-    """Reports whether readers have a result with this content for a call already.
-
-    A model can reuse an id. So the newest call with the id must have a result, and any of the calls with the id must
-    have got `content`.
-    """
-    results = [
-        message
-        for message in conversation
-        if message["role"] == "tool" and is_same_call_id(message["toolCallId"], call_id)
-    ]
-    newest_has_result = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
-    return newest_has_result and any(result["content"] == content for result in results)
-
-
-def is_same_call_id(id_in_transcript: str, call_id: str | None) -> bool:
-    """Reports whether two ids name the same call. If a provider reuses an id, the transcript adds `--` and a number."""
-    id = call_id and logged_id(call_id)
-    return id_in_transcript == id or id_in_transcript.startswith(f"{id}--")
-
-
-def _block(part: JsonObject) -> JsonObject:
-    """Converts a content part of AG-UI to a content block of LangChain."""
-    if part.get("type") == "text":
-        return {"type": "text", "text": part["text"]}
-    kind, source = source_of(part)
-    field = {"data": "base64", "url": "url", "file": "file_id"}[source["type"]]
-    block = {"type": _BLOCK_TYPES[kind], field: source["value"]}
-    return block | ({"mime_type": source["mimeType"]} if source.get("mimeType") else {})

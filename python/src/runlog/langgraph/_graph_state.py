@@ -1,20 +1,24 @@
-"""The state of a graph in memory: the result of applying the stored operations of a branch in order.
+"""The state of a graph in memory: the result of applying the stored operations of a run and its earlier runs in order.
 
-An operation is a list of a name and arguments. `GraphState.apply` lists them all. The terms of this file:
+An operation is a list of a name and arguments. For example, a node calls the tool `pay`, which needs an approval:
 
-- A *branch* is the chain of runs that leads up to the current one.
-- A *namespace* names a graph or a node. It is empty for the outermost graph, and `|` separates nested levels.
-- A *task* is one execution of a node.
-- A *call key* identifies a tool call across runs: `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`. The checksum covers the
-  tool's name and arguments, and the count tells equal calls of one node apart.
-- A *rollback* returns the state to an interrupt, because a person has changed the decision after a failed run. An
-  *effect* is a tool call that had begun before the rollback, and that the graph must still learn of.
+    run r1    ["tool_pause", key, ...]     the tool raises an interrupt
+              ["ask", ["i1"]]              the id of that interrupt
+              ["writes", ...]              the node pauses, too
+              ["ask", ["i1"]]
+    run r2    ["tool_result", key, ...]    a person has approved, and the tool has run
+              ["writes", ...]              the node has ended
+              ["checkpoint", ...]
+
+`key` is a *call key*, which identifies the tool call in both runs. It is the node's namespace, and three more words. A
+*namespace* is the path of a graph or a node. It is empty for the outermost graph, and `|` separates nested levels. A
+*task* is one execution of a node. A *resume value* is a person's decision, which `interrupt()` returns.
 """
 
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
@@ -35,104 +39,83 @@ class SavedCheckpoint:
     values: dict[str, StoredValue]
 
 
+class NodeToolResult(NamedTuple):
+    """The result of a tool call, and the node that has made the call."""
+
+    node_namespace: str
+    result: StoredValue
+
+
+class TakenBack(NamedTuple):
+    """The messages that a rollback has removed from a channel."""
+
+    last_id: str
+    """The id of the last message before the interrupt."""
+    messages: StoredValue
+
+
 class GraphState:
-    """The checkpoints of a branch, and what `invoke` and `durable_tools` store beside them.
-
-    The fields about tools are keyed by call key, unless they say otherwise.
-
-    A tool call passes through these fields as follows:
-
-    1. `tool_begin` adds it to `tools_in_progress`, but only if the user has listed the tool in `no_repeat`.
-    2. If the tool raises an interrupt, `tool_pause` moves it to `tool_resume_values`, and the `ask` after that adds it
-       to `tool_interrupts`. The tool begins again after the decision.
-    3. `tool_result` moves it from `tools_in_progress` to `tool_results`. The entries of step 2 stay.
-    """
+    """The checkpoints of a branch, and what the adapter stores beside them. `apply` makes all changes."""
 
     def __init__(self) -> None:
+        # What LangGraph saves.
         self.checkpoints: defaultdict[tuple[str, str], dict[str, SavedCheckpoint]] = defaultdict(dict)
         """By thread and namespace, in the order of the log. Ids contain a time, but the clocks of hosts can differ."""
         self.writes: defaultdict[tuple[str, str, str], _TaskWrites] = defaultdict(dict)
         """By thread, namespace and checkpoint id."""
-        self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
-        """By run id and the name of a call of `invoke`: the checkpoint that was the newest when that call began."""
         self.deleted_threads: set[str] = set()
+
+        # The calls of `invoke`.
+        self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
+        """By run id and the name of the call: the checkpoint that was the newest when it began."""
         self.given_messages: set[str] = set()
         """The ids of the conversation's messages that the graph has got as input."""
+        self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
+        """What nodes have written into LangGraph's runtime context: by run, call of `invoke` and namespace."""
+
+        # Interrupts.
         self.raised_in: dict[str, str] = {}
         """For each interrupt, the last run that has raised it."""
         self.superseded_interrupts: set[str] = set()
         """The interrupts whose node has raised a later interrupt with another id."""
         self.paused_in: dict[tuple[str, str], str] = {}
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
-        self.tool_results: dict[str, StoredValue] = {}
-        """The results of all finished tool calls."""
-        self.results_of_step: list[tuple[str, StoredValue]] = []
-        """The part of `tool_results` that the outermost graph's nodes have got since its newest checkpoint.
-
-        Each comes with the namespace of its node. "Step" is LangGraph's word for one round of nodes here.
-        """
-        self.tool_resume_values: dict[str, StoredValue] = {}
-        """For each call that has paused, the resume values that its earlier interrupts got."""
-        self.tools_in_progress: set[str] = set()
-        """The `no_repeat` calls that have begun, and have neither a result nor an interrupt."""
-        self.tool_interrupts: dict[str, list[str]] = {}
-        """For each call that has paused, the ids of its last interrupts."""
         self.node_resume_values: dict[tuple[str, str], StoredValue | None] = {}
-        """By checkpoint and task: the resume values that a node had used when it last paused, or None if it had none.
-
-        A resume value is a person's decision, which `interrupt()` returns. A node that has never paused has no entry.
-        """
-        self.effects: dict[str, JsonObject] = {}
-        """The effects by tool call id, as the fields of a `StartedCall`. Each stays until the graph has its result."""
-        self.taken_back_messages: dict[tuple[str, str], tuple[str, StoredValue]] = {}
-        """The messages that a rollback has removed, until a checkpoint has them again. By namespace and channel.
-
-        Each value has the id of the last message before the interrupt, and the removed messages.
-        """
-        self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
-        """By the index of a step record in the graph's history: the runs that have published its messages again.
-
-        A run can continue the state of a failed run in another branch. Its readers do not see that branch, so it
-        publishes the failed run's messages again.
-        """
-        self.context_changes: defaultdict[tuple[str, str, str], list[StoredValue]] = defaultdict(list)
-        """The changes of runtime contexts: by run, invocation and the namespace of the graph with that context."""
+        """By checkpoint and task, for each node that has paused: the resume values that it had used by then, if any."""
+        self._task_interrupts: dict[str, list[str]] = {}  # by task id: the ids of the last interrupts of that node
         # An `ask` operation belongs to the `tool_pause` or the `writes` right before it.
         self._paused_call: str | None = None
         self._paused_task: str | None = None
-        self._task_interrupts: dict[str, list[str]] = {}  # by task id: the ids of the last interrupts of that node
 
-    def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
-        """Returns the id of the checkpoint that was stored last."""
-        return next(reversed(self.checkpoints.get((thread_id, namespace), {})), None)
+        # Tool calls, by call key.
+        self.tools_in_progress: set[str] = set()
+        """The calls that have begun, and have neither a result nor an interrupt.
 
-    def paused(self, thread_id: str) -> Iterator[tuple[str, str]]:
-        """Yields the namespace and the newest checkpoint of each graph that waits for a decision."""
-        for thread, namespace in self.checkpoints:
-            if thread == thread_id and (newest := self.newest_checkpoint(thread, namespace)):
-                writes = self.writes.get((thread, namespace, newest), {})
-                if any(channel == INTERRUPT for channel, _ in writes.values()):
-                    yield namespace, newest
+        Only for tools that must not repeat.
+        """
+        self.tool_resume_values: dict[str, StoredValue] = {}
+        """For each call that has paused, the resume values that its earlier interrupts got."""
+        self.tool_interrupts: dict[str, list[str]] = {}
+        """For each call that has paused, the ids of its last interrupts."""
+        self.tool_results: dict[str, StoredValue] = {}
+        self.results_since_checkpoint: list[NodeToolResult] = []
+        """The part of `tool_results` that the outermost graph's nodes have got since its newest checkpoint."""
 
-    def paused_values(self, thread_id: str) -> Iterator[tuple[str, dict[str, StoredValue]]]:
-        """Yields the namespace and the channel values of each graph that waits for a decision."""
-        for namespace, newest in self.paused(thread_id):
-            yield namespace, self.checkpoints[thread_id, namespace][newest].values
+        # Failed runs. Suppose that r2 fails after `pay` has begun, and the person then denies the call. A *rollback*
+        # returns the state to the interrupt. But `pay` cannot be undone: it is an *effect*.
+        self.effects: dict[str, JsonObject] = {}
+        """By tool call id: the fields of a `StartedCall`. Each stays until the graph has its result."""
+        self.taken_back_messages: dict[tuple[str, str], TakenBack] = {}
+        """By namespace and channel, until a checkpoint has these messages again."""
+        self.republished_in: defaultdict[int, set[str]] = defaultdict(set)
+        """By the index of a failed run's step record: the runs that have published its messages again.
 
-    def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
-        """Returns whether a node has raised this interrupt since the newest checkpoint of the outermost graph."""
-        writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})
-        return any(interrupt_id in self._task_interrupts.get(task_id, ()) for task_id, _ in writes)
-
-    def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[StoredValue]:
-        """Yields all that the nodes of a graph have written to a channel."""
-        for id in self.checkpoints[thread_id, namespace]:
-            writes = self.writes.get((thread_id, namespace, id), {}).values()
-            yield from (value for name, value in writes if name == channel)
+        Such a run continues the failed run's state in another branch, whose readers lack these messages.
+        """
 
     def apply(self, operation: Operation, run_id: str) -> None:
         """Applies an operation that a run has stored. Old logs have these names and shapes, so they cannot change."""
-        # These two tell an `ask` who has raised its interrupts. They hold only for the very next operation.
+        # These two hold only for the very next operation.
         paused_call, self._paused_call = self._paused_call, None
         paused_task, self._paused_task = self._paused_task, None
         match operation:
@@ -160,7 +143,7 @@ class GraphState:
             case ["settle", call_id]:  # an effect's tool runs again, or the graph has got its result
                 self.effects.pop(call_id, None)
             case ["untold", namespace, channel, last_id, messages]:  # a rollback has removed these messages
-                self.taken_back_messages[namespace, channel] = last_id, messages
+                self.taken_back_messages[namespace, channel] = TakenBack(last_id, messages)
             case ["told", namespace, channel]:  # a checkpoint has those messages again
                 self.taken_back_messages.pop((namespace, channel), None)
             case ["shown", index]:  # this run has published the messages of that step record again
@@ -173,14 +156,15 @@ class GraphState:
     def _apply_checkpoint(self, thread: str, namespace: str, id: str, checkpoint: SavedCheckpoint) -> None:
         self.checkpoints[thread, namespace][id] = checkpoint
         if not namespace:  # the outermost graph has finished a round of nodes
-            self.results_of_step = []
+            self.results_since_checkpoint = []
 
     def _apply_tool_result(self, call_key: str, result: StoredValue) -> None:
         self.tools_in_progress.discard(call_key)
         self.tool_results[call_key] = result
         node_namespace = call_key.rsplit(" ", 3)[0]
-        if "|" not in node_namespace:  # a node of the outermost graph
-            self.results_of_step.append((node_namespace, result))
+        is_in_outermost_graph = "|" not in node_namespace
+        if is_in_outermost_graph:
+            self.results_since_checkpoint.append(NodeToolResult(node_namespace, result))
 
     def _apply_writes(self, run_id: str, checkpoint: tuple[str, str, str], task_id: str, writes: list[Any]) -> None:
         """Adds the writes of a node. Each is `[index, channel, value]`."""
@@ -221,3 +205,31 @@ class GraphState:
             del self.checkpoints[key]
         for writes_key in [writes_key for writes_key in self.writes if writes_key[0] == thread_id]:
             del self.writes[writes_key]
+
+    def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
+        """Returns the id of the checkpoint that was stored last."""
+        return next(reversed(self.checkpoints.get((thread_id, namespace), {})), None)
+
+    def paused(self, thread_id: str) -> Iterator[tuple[str, str]]:
+        """Yields the namespace and the newest checkpoint of each graph that waits for a decision."""
+        for thread, namespace in self.checkpoints:
+            if thread == thread_id and (newest := self.newest_checkpoint(thread, namespace)):
+                writes = self.writes.get((thread, namespace, newest), {})
+                if any(channel == INTERRUPT for channel, _ in writes.values()):
+                    yield namespace, newest
+
+    def paused_values(self, thread_id: str) -> Iterator[tuple[str, dict[str, StoredValue]]]:
+        """Yields the namespace and the channel values of each graph that waits for a decision."""
+        for namespace, newest in self.paused(thread_id):
+            yield namespace, self.checkpoints[thread_id, namespace][newest].values
+
+    def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
+        """Returns whether a node has raised this interrupt since the newest checkpoint of the outermost graph."""
+        writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})
+        return any(interrupt_id in self._task_interrupts.get(task_id, ()) for task_id, _ in writes)
+
+    def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[StoredValue]:
+        """Yields all that the nodes of a graph have written to a channel."""
+        for id in self.checkpoints[thread_id, namespace]:
+            writes = self.writes.get((thread_id, namespace, id), {}).values()
+            yield from (value for name, value in writes if name == channel)

@@ -1,10 +1,14 @@
 """Runs a graph for one call of `invoke`, which is an *invocation*.
 
-A new host executes the agent from its start, so an earlier host can have begun or finished the same invocation. The
-graph therefore starts a new turn, resumes its interrupts, continues at its checkpoint, or does not run at all.
+A new host executes the agent from its start, and so repeats its invocations. Suppose that an agent invokes a graph
+three times in a row, and its host dies during the second time. On the new host:
 
-The graph's state records each invocation with an *operation* (see `GraphState.apply`). *Steering* gives a running graph
-new user messages. "The run" is always runlog's run, which can have several invocations.
+1. The first invocation is finished, because the log has the begin of a later one. It only returns its old state.
+2. The second has begun. The graph continues at its checkpoint.
+3. The third is new. The graph starts a turn with the messages that it lacks.
+
+If the run brings decisions, its first invocation resumes the graph's interrupts instead of starting a turn. User
+messages that come with the decisions wait in `SteeringMessages` until it is the model's turn.
 """
 
 import dataclasses
@@ -12,7 +16,6 @@ from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
-from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.types import Command, StreamMode
 
 from .._api_types import JsonObject
@@ -21,20 +24,18 @@ from .._run import Run
 from ._broken_stream_retry import StreamEndCheck
 from ._callback_handler_group import HandlerGroup
 from ._checkpoint_import import OldChat
-from ._checkpointer import Saver
 from ._decision_consent import Decisions
-from ._drain import DrainHandler
 from ._durable_tools import ToolCalls
 from ._graph_stream import GraphStream
+from ._invocation_checkpointer import InvocationSaver
 from ._live_events import LiveEvents
 from ._missing_tool_results import whole_conversation
 from ._model_call_records import UsageRecorder
-from ._namespaces import OUTERMOST, Graph, graphs_down_to, with_subgraphs
+from ._namespaces import OUTERMOST, Graph, graphs_down_to
 from ._pending_resume_values import unused_decisions
-from ._private_api import allowed_classes, streaming_handler
+from ._private_api import streaming_handler
 from ._rejected_attachments import RejectedAttachments
 from ._reopened_interrupts import ReopenedInterrupts
-from ._runtime_context import RuntimeContexts
 from ._stale_decisions import check_decisions
 from ._state_store import StateStore
 from ._steering import SteeringMessages
@@ -42,9 +43,6 @@ from ._subgraph_visibility import Subgraphs
 from ._tool_call_recovery import EarlierCalls
 from ._turn_input import TurnInput, has_messages, state_at
 from ._unsaved_replies import UnsavedReplies
-from ._untracked_middleware_state import LimitCounters
-
-_ALL_TASKS = ""  # as a task id, it tells the drain handler that all graph nodes have ended
 
 
 @dataclasses.dataclass(frozen=True)
@@ -86,13 +84,8 @@ class Invocation:
         self._unsaved_replies = UnsavedReplies(store.execution, store.own_runs)
         self._live_events = LiveEvents(store.execution, self._unsaved_replies, Subgraphs(graph), store.hidden_messages)
 
-        # The checkpointer calls these objects whenever it loads or saves a state.
-        self._saver = _saver_for(graph, store, self._live_events)
-        self._contexts = self._saver.contexts = RuntimeContexts(self._saver, name)
-        self._drain = self._saver.drain = DrainHandler(store.execution, self._contexts, self._saver.opened)
-        self._limit_counters = self._saver.limit_counters = LimitCounters(store, name)
-        self._saver.steering = self._steering
-
+        self._saver = InvocationSaver(store, graph, name, self._live_events, self._steering)
+        self._contexts, self._drain = self._saver.contexts, self._saver.drain
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(config, {"configurable": {"thread_id": self._thread_id}})
         self._turn_input = TurnInput(run, self._graph, self._saver)
@@ -100,8 +93,8 @@ class Invocation:
     async def run(self, input: Any, context: Any, model: str | None, old_chat: OldChat | None) -> dict[str, Any]:
         """Returns the graph's final state.
 
-        `input` and `context` are the arguments of `invoke`. The other methods call this input `host_input`, to tell it
-        from the input of the run. `old_chat` is a chat to import from the app's earlier checkpointer.
+        `input`, `context` and `model` are arguments of `invoke`. `old_chat` is a chat to import from the app's earlier
+        checkpointer.
         """
         if old_chat:
             await old_chat.copy_to(self._saver, whole_conversation(self._execution))
@@ -114,10 +107,10 @@ class Invocation:
         finally:
             self._usage.store_rest()  # the records of model calls that no append of the graph has carried
 
-    async def _run_graph(self, host_input: Any, context: Any) -> dict[str, Any]:
+    async def _run_graph(self, invoke_input: Any, context: Any) -> dict[str, Any]:
         first_checkpoints = self._store.state.invocations[self._run_id]  # by the name of each begun invocation
         begun = [*first_checkpoints]
-        is_finished = self._name in begun[:-1]  # an earlier host has begun the next invocation
+        is_finished = self._name in begun and self._name != begun[-1]
 
         resumed = await self._read_resumed_interrupts(begun)
         if not first_checkpoints and not await self._check_decisions(resumed):
@@ -125,24 +118,20 @@ class Invocation:
         if resumed:
             if not is_finished:
                 resumed = await resumed.prepare(self._live_events)  # a changed decision rolls the state back
-            # Earlier runs can have resumed the same interrupts, and failed. Their changes to the runtime context count
-            # for this run, too.
+            # If a run fails, its interrupts open again. What it has written into the runtime context still counts.
             self._contexts.run_ids = resumed.run_ids
 
         if is_finished:
-            # The graph does not run again. Apply its stored changes to the context, and return the state that it had
-            # when the next invocation began.
-            self._contexts.restore(OUTERMOST, context)
             next_invocation = begun[begun.index(self._name) + 1]
-            return await state_at(self._graph, self._thread_id, first_checkpoints[next_invocation])
+            return await self._replay_finished(context, last_checkpoint=first_checkpoints[next_invocation])
 
         if "messages" in self._graph.channels:
             # Load the texts that earlier hosts have streamed to readers, and that no graph node has saved in a message.
             await self._unsaved_replies.take_over()
-        start = await self._choose_start(host_input, resumed, has_begun=self._name in first_checkpoints)
-        await self._end_determinism_check()
+        start = await self._choose_start(invoke_input, resumed, has_begun=self._name in first_checkpoints)
+        await self._stop_read_only_replay()
         await self._record_begin(start.new_message_ids, is_resuming=resumed is not None)
-        await self._run_turns(start, resumed, host_input, context)
+        await self._run_turns(start, resumed, invoke_input, context)
         return await self._finish()
 
     async def _read_resumed_interrupts(self, begun: list[str]) -> ReopenedInterrupts | None:
@@ -157,22 +146,27 @@ class Invocation:
         brings_messages = bool(self._run._input.get("messages"))
         return await check_decisions(self._graph, self._store, resumed, has_messages=brings_messages)
 
-    async def _choose_start(self, host_input: Any, resumed: ReopenedInterrupts | None, *, has_begun: bool) -> _Start:
+    async def _replay_finished(self, context: Any, *, last_checkpoint: str | None) -> dict[str, Any]:
+        """Applies the stored changes to the context, and returns the state with which the invocation has ended."""
+        self._contexts.restore(OUTERMOST, context)
+        return await state_at(self._graph, self._thread_id, last_checkpoint)
+
+    async def _choose_start(self, invoke_input: Any, resumed: ReopenedInterrupts | None, *, has_begun: bool) -> _Start:
         """`has_begun` means that an earlier host has begun this invocation."""
         if not resumed and not has_begun:
-            turn = await self._turn_input.prepare(host_input)
+            turn = await self._turn_input.prepare(invoke_input)
             return _Start(turn.input, turn.new_message_ids)
-        start = await self._start_with_decisions(host_input) if resumed else _Start()
-        # The graph continues at its checkpoint. If a deploy has removed a graph node that it needs, the reply would be
-        # lost, so fail the run. Waiting user messages make this check needless, because they start a new turn.
+        start = await self._start_with_decisions(invoke_input) if resumed else _Start()
+        # A deploy may have removed a node that the checkpoint needs. The graph would then end without a reply, unless
+        # waiting user messages start a new turn.
         if not self._steering.waiting:
             self._check_nodes()
         return start
 
-    async def _start_with_decisions(self, host_input: Any) -> _Start:
+    async def _start_with_decisions(self, invoke_input: Any) -> _Start:
         decisions = await unused_decisions(self._graph, self._store)
         command: Command[Any] | None = Command(resume=dict(decisions)) if decisions else None
-        if "messages" in self._graph.channels and (host_input is None or has_messages(host_input)):
+        if "messages" in self._graph.channels and (invoke_input is None or has_messages(invoke_input)):
             # User messages can come together with the decisions. They wait until it is the model's turn.
             new_messages = self._turn_input.new_messages()
             self._steering.waiting = [message for message in new_messages if message["role"] == "user"]
@@ -189,12 +183,8 @@ class Invocation:
                 graph = subgraphs[-1] if subgraphs else self._graph
                 self._saver.check_nodes(saved, graph.nodes, graph.channels)
 
-    async def _end_determinism_check(self) -> None:
-        """Tells a determinism check, which only replays an agent against its records, that the graph is reached.
-
-        Running the graph would be new work. So the check stops here, unless the log has later steps to replay.
-        """
-        # This flag is set at the start if the log has records of a graph. It keeps a check going until it gets here.
+    async def _stop_read_only_replay(self) -> None:
+        """A read-only replay, which tests new code against a run's records, must reach the graph but not run it."""
         self._execution.has_unreplayed_graph = False
         await self._execution.stop_if_check_is_done()
 
@@ -202,18 +192,17 @@ class Invocation:
         """Records at which checkpoint this invocation begins, unless an earlier host has done so."""
         invocations = self._store.state.invocations[self._run_id]
         first_checkpoint = invocations.get(self._name, self._store.state.newest_checkpoint(self._thread_id))
-        # The checkpointer stores this operation again when steering adds messages.
-        self._saver.invocation = ["invoke", self._name, first_checkpoint]
+        self._saver.begin_at(first_checkpoint)
         if self._name in invocations:
             return
-        self._store.deferred_operations.append([*self._saver.invocation, new_message_ids])
+        self._store.deferred_operations.append(self._saver.invoke_operation(new_message_ids))
         if is_resuming:
             # A commit without operations stores the deferred one now. That cannot wait, because later runs find the
             # tool calls of this run only if it has stored an operation.
             await self._store.commit([])
 
     async def _run_turns(
-        self, start: _Start, resumed: ReopenedInterrupts | None, host_input: Any, context: Any
+        self, start: _Start, resumed: ReopenedInterrupts | None, invoke_input: Any, context: Any
     ) -> None:
         """Runs the graph until it ends or pauses, and once more if user messages are still waiting at its end."""
         calls_since_interrupt = resumed.calls().open if resumed else {}
@@ -231,13 +220,20 @@ class Invocation:
         if self._steering.waiting and not is_paused:
             # User messages came with the decision, but the graph ended without calling the model. Start a new turn.
             self._steering.waiting = []
-            turn = await self._turn_input.prepare(host_input)
-            self._store.deferred_operations.append([*self._saver.invocation, turn.new_message_ids])
+            turn = await self._turn_input.prepare(invoke_input)
+            self._store.deferred_operations.append(self._saver.invoke_operation(turn.new_message_ids))
             await self._stream(turn.input, calls, context)
 
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""
-        others = (self._live_events, calls, self._contexts, self._usage, self._limit_counters, self._saver.write_order)
+        others = (
+            self._live_events,
+            calls,
+            self._contexts,
+            self._usage,
+            self._saver.limit_counters,
+            self._saver.write_order,
+        )
         # The drain handler comes first, so that the other handlers do not see a graph node that it holds back.
         handlers = [self._drain, HandlerGroup(*others, StreamEndCheck(self._live_events)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
@@ -254,24 +250,13 @@ class Invocation:
         try:
             return await GraphStream(self._execution, calls, self._options.interrupt_metadata).consume(parts)
         finally:
-            self._drain.writes_stored(_ALL_TASKS)  # a host that shuts down need not wait for any graph node now
+            self._drain.end_all_nodes()
             self._live_events.withdraw()  # the texts of the graph nodes that have not finished
 
     async def _finish(self) -> dict[str, Any]:
         """Withdraws the streamed texts that a real reply has made obsolete, and returns the newest state."""
-        self._saver.limit_counters = None  # the counters are not part of the state
+        self._saver.omit_counters()
         if corrections := await self._unsaved_replies.finish():
             # This commit has no operations, because the state stays the same. It only changes what readers see.
             await self._store.commit([], corrections=corrections)
         return await state_at(self._graph, self._thread_id)
-
-
-def _saver_for(graph: Graph, store: StateStore, live_events: LiveEvents) -> Saver:
-    """Returns the checkpointer that replaces the graph's. It keeps the serializer and the classes that it may load."""
-    serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
-    saver = Saver(store, live_events, serde)
-    graphs = with_subgraphs(graph)
-    if classes := {cls for subgraph in graphs for cls in allowed_classes(subgraph)}:
-        saver.with_allowlist(classes)
-    saver.has_cache = any(subgraph.cache is not None for subgraph in graphs)
-    return saver

@@ -24,7 +24,7 @@ from langgraph.errors import ParentCommand
 
 from .._api_types import JsonObject
 from .._steps._execution import Execution
-from ._graph_input import is_same_call_id
+from ._conversation_tool_results import is_same_call_id
 from ._hidden_messages import HiddenMessages
 from ._message_corrections import Correction
 from ._message_diff import Changes, MessagesByChannel, MessageTracker

@@ -10,8 +10,10 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._events import WITHDRAWN, call_events, text_start, to_bytes, withdrawal_events
-from ._graph_input import is_from_subagent, is_same_call_id, parts_of, writing_run_of
+from ._conversation_tool_results import is_same_call_id
+from ._graph_input import is_from_subagent, writing_run_of
 from ._messages_to_ag_ui import Call, VisibleMessage
+from ._user_message_content import parts_of
 
 _MAX_SNAPSHOT_BYTES = 8 << 20
 _MAX_DELTA_CHARACTERS = 100_000

@@ -16,7 +16,7 @@ from langchain_core.messages import BaseMessage
 
 from .._events import INTERRUPTED
 from ._checkpointer import Saver
-from ._graph_input import result_for
+from ._conversation_tool_results import result_for
 from ._graph_state import GraphState
 from ._message_lookup import call_ids_in, results_in
 from ._record_format import Operation

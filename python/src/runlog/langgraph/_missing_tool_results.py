@@ -18,7 +18,7 @@ from .._prompt_sanitizing import MISSING_RESULT
 from .._steps._execution import Execution
 from .._tool_call_ids import logged_id
 from ._checkpointer import Saver
-from ._graph_input import is_same_call_id, missing_results
+from ._conversation_tool_results import is_same_call_id, missing_results
 from ._namespaces import OUTERMOST
 from ._reopened_interrupts import ReopenedInterrupts
 from ._state_store import StateStore

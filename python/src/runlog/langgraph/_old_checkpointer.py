@@ -19,7 +19,7 @@ from langgraph.constants import START
 from langgraph.pregel import Pregel
 
 from .._api_types import JsonObject
-from ._checkpoint_import_messages import chat_messages_in
+from ._checkpoint_import_chat_message import chat_messages_in
 from ._private_api import PREVIOUS, is_transcript_pointer
 
 P = ParamSpec("P")

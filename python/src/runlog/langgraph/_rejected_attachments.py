@@ -20,8 +20,8 @@ from .._attachments._attachment_rejection_state import Attachment
 from .._attachments._placeholders import RejectedMessages
 from .._attachments._prompt_attachment_hashes import attachment_name, is_attachment
 from .._prompt_sanitizing import ATTACHMENT_PLACEHOLDER, with_placeholders
-from ._graph_input import human_message
 from ._message_lookup import field_of, messages_in
+from ._user_message_content import human_message
 
 
 class RejectedAttachments:

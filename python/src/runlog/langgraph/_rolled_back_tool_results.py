@@ -16,7 +16,7 @@ from langchain_core.messages import BaseMessage, ToolMessage
 from .._api_types import JsonObject
 from .._events import CANCELLED, INTERRUPTED
 from .._tool_call_ids import logged_id
-from ._graph_input import result_for
+from ._conversation_tool_results import result_for
 from ._message_lookup import call_ids_in, field_of, messages_in, results_in
 from ._record_format import Operation
 

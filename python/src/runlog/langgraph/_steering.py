@@ -16,9 +16,9 @@ from .._api_types import JsonObject
 from .._prompt_sanitizing import new_messages
 from .._step import current_step
 from .._steps._wait_steps import take_inbox
-from ._graph_input import human_message
 from ._message_lookup import call_ids_in, field_of
 from ._state_store import StateStore
+from ._user_message_content import human_message
 
 
 class SteeringMessages:

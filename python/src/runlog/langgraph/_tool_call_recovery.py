@@ -12,8 +12,8 @@ from typing import Any
 
 from .._tool_call_ids import logged_id
 from ._checkpointer import Saver
+from ._conversation_tool_results import has_result
 from ._decision_consent import forbids_effect
-from ._graph_input import has_result
 from ._live_events import LiveEvents
 from ._message_lookup import field_of, messages_in, results_in
 from ._messages_to_ag_ui import text_of

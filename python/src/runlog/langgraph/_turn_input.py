@@ -18,8 +18,9 @@ from .._api_types import JsonObject
 from .._run import Run
 from ._checkpoint_import import covered_by_copy
 from ._checkpointer import Saver
+from ._conversation_tool_results import missing_results
 from ._finished_tool_writes import keep_writes
-from ._graph_input import from_conversation, is_from_subagent, missing_results, new_for_graph, without_known
+from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
 from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results, whole_conversation
 from ._namespaces import Graph
 from ._stopped_reply_recovery import stopped_replies

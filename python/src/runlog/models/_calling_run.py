@@ -15,7 +15,7 @@ from .._runtime._task_factory import working_runs
 from .._runtime._thread_origins import context_of_caller
 from .._runtime._threads import running_loop, wait_in
 from .._step import current_attempt
-from .._steps._scope import current_framework
+from .._steps._framework import current_framework
 from .._warnings import warn_once
 from ._unused_transport_warning import TransportUse
 

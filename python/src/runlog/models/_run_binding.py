@@ -22,7 +22,7 @@ from .._run import Run, run_of_agent
 from .._runtime._open_steps import bound_to
 from .._runtime._thread_origins import context_of_caller
 from .._step import Step, current_attempt
-from .._steps._scope import current_framework
+from .._steps._framework import current_framework
 from ._httpx_client_cache import HttpxClientCache
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
 from ._unused_transport_warning import TransportUse

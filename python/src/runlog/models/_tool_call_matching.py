@@ -19,7 +19,7 @@ In a replay, the choice of the earlier host stays.
 from typing import NamedTuple
 
 from .._steps._execution import Execution
-from .._steps._scope import current_framework
+from .._steps._framework import current_framework
 from .._warnings import warn_once
 from ._expected_tool_calls import ExpectedCall
 from ._scope_state import ScopeStates

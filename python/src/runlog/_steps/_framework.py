@@ -1,0 +1,29 @@
+"""What an adapter tells the steps that are called inside its framework.
+
+A framework such as LangGraph does not run the agent again from its start. A new host runs only the unfinished *parts*,
+such as the nodes of a graph. The adapter sets `current_framework` while the framework runs.
+"""
+
+from collections.abc import Callable
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Framework:
+    """How steps behave inside a framework that does not run the agent again from its start."""
+
+    scope: Callable[[], str] = lambda: ""
+    """Returns the name of the part in which the caller runs, or "". Step names are counted per part."""
+    pauses: tuple[type[BaseException], ...] = ()
+    """The exceptions with which the framework pauses. They are not the result of a step."""
+    cut_off: Callable[[], bool] = lambda: True
+    """Abandons the caller's part because the host shuts down (drains). It returns False if that part must finish."""
+    encloses: Callable[[object], bool] = lambda _: True
+    """Takes a part that is running now, and returns whether the caller is inside that part."""
+    can_release: Callable[[], bool] = lambda: False
+    """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
+
+
+NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)
+current_framework: ContextVar[Framework] = ContextVar("runlog_framework", default=NO_FRAMEWORK)

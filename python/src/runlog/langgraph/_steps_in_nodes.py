@@ -1,0 +1,37 @@
+"""Says how a step behaves that the code of a graph node calls, for example with `run.step` or `run.sleep`.
+
+The step belongs to the node's *namespace*, which is LangGraph's path of the running node, such as `agent:ID|tools:ID`.
+"""
+
+from langgraph.config import get_config
+from langgraph.errors import GraphBubbleUp
+
+from .._steps._framework import Framework
+from ._drain import DrainHandler
+from ._state_store import StateStore
+
+
+def framework_for_nodes(store: StateStore, drain: DrainHandler) -> Framework:
+    """Returns the value of `current_framework` while a graph runs."""
+    return Framework(
+        lambda: _current_namespace(store),
+        pauses=(GraphBubbleUp,),
+        # In a drain, the host need not wait for the caller's nodes if a new host can run them again.
+        cut_off=lambda: drain.cut_off(_current_namespace(store)),
+        encloses=lambda node: drain.encloses(node, _current_namespace(store)),
+        # On the same condition, the host may release the run while the caller waits.
+        can_release=lambda: drain.can_cut_off(_current_namespace(store)),
+    )
+
+
+def _current_namespace(store: StateStore) -> str:
+    """Returns the namespace of the running node, which becomes the prefix of step names.
+
+    Steps are numbered per node. A count for the whole graph would differ on a new host, which skips finished nodes.
+    """
+    try:
+        return str(get_config()["configurable"]["checkpoint_ns"])
+    except KeyError:  # a logging filter calls this between two nodes, and a chain has called the graph
+        return ""
+    except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
+        return store.state.newest_checkpoint(store.execution.held_run.thread_id) or ""
