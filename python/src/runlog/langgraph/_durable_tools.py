@@ -98,7 +98,7 @@ class ToolCalls(BaseCallbackHandler):
 
         key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
         graph = graph_of(namespace)
-        is_hidden = self._live_events.is_call_hidden(graph, call_id)  # whether the run's readers are not shown it
+        is_hidden = self._live_events.updates.is_call_hidden(graph, call_id)  # from the run's readers
         call = DurableCall(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_hidden)
         try:
             with open_steps.running(self._steps.step_name(call_id), outer), self.as_current():
@@ -111,7 +111,7 @@ class ToolCalls(BaseCallbackHandler):
         except Exception:
             self._keys.release(call)  # a retry by middleware must get the same key
             raise
-        self._live_events.record_results(graph, results_in(result))
+        self._live_events.updates.record_results(graph, results_in(result))
         return result
 
     @contextmanager

@@ -131,7 +131,7 @@ class InvocationSaver(Saver):
         expects_checkpoint = self._is_checkpoint_next(config, task_id, task_path)
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
-        update = self._live_events.of_writes(namespace, writes, task_id, task_path)
+        update = self._live_events.updates.of_writes(namespace, writes, task_id, task_path)
 
         operations = self._writes_operations(config, writes, task_id)
         operations += self.contexts.end_node(task_id, writes)
@@ -150,9 +150,9 @@ class InvocationSaver(Saver):
         # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
         # decision from the writes, or the node would use it for two interrupts.
         writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
-        self._live_events.record_state(namespace, saved.checkpoint["channel_values"])
+        self._live_events.updates.record_checkpoint(namespace, saved.checkpoint["channel_values"])
         for _, channel, value in writes:
-            self._live_events.record_writes(namespace, [(channel, value)])
+            self._live_events.updates.record_writes(namespace, [(channel, value)])
         counter_writes = self.limit_counters.writes(namespace) if self._handles_counters else []
         return saved._replace(pending_writes=writes + counter_writes)
 
@@ -173,8 +173,8 @@ class InvocationSaver(Saver):
         """Records the messages of a checkpoint. It returns events only for messages that come from the node cache."""
         values = {name: value for name, value in checkpoint["channel_values"].items() if name not in reused}
         if self._has_cache and may_be_cached:
-            return self._live_events.of_cached(namespace, values)
-        self._live_events.record_state(namespace, values)
+            return self._live_events.updates.of_cached(namespace, values)
+        self._live_events.updates.record_checkpoint(namespace, values)
         return ReaderUpdate()
 
     def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:

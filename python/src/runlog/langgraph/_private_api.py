@@ -1,6 +1,7 @@
 """Isolates all uses of private names of LangGraph and LangChain, including the monkey-patches of their classes.
 
-The `require` calls check these names during the import, so that an incompatible version fails early and clearly.
+The functions are independent of each other, and are grouped by what they touch. The `require` calls check the names
+during the import, so that an incompatible version fails early and clearly.
 """
 
 import copy
@@ -68,6 +69,9 @@ _handlers = LANGGRAPH.require("langchain_core.tracers._streaming", "_StreamingCa
 _serde = LANGGRAPH.require("langgraph._internal._serde", "STRICT_MSGPACK_ENABLED", "build_serde_allowlist")
 
 
+# Stored values.
+
+
 def allowed_classes(graph: Pregel[Any, Any, Any, Any]) -> set[tuple[str, ...]]:
     """Returns the classes that a graph may load with LANGGRAPH_STRICT_MSGPACK. Without that, it returns none.
 
@@ -80,14 +84,12 @@ def allowed_classes(graph: Pregel[Any, Any, Any, Any]) -> set[tuple[str, ...]]:
 
 
 def plain_value(value: Any) -> Any:
-    """Returns the value inside LangGraph's wrappers for stored values. Any other value is returned as it is.
-
-    DeltaChannel and TranscriptChannel are LangGraph's channels that do not put their whole value into each checkpoint.
-    The wrappers are the snapshot of a DeltaChannel, and the first `update_state` of a TranscriptChannel.
-    """
-    if _is_a(value, "_TranscriptWrite"):
+    """Returns the value inside LangGraph's wrappers for stored values. Any other value is returned as it is."""
+    if _is_a(value, "_TranscriptWrite"):  # the first `update_state` of a TranscriptChannel
         return [entry.value for entry in value.entries]
-    return value.value if _is_a(value, "_DeltaSnapshot") else value
+    if _is_a(value, "_DeltaSnapshot"):  # the whole value of a DeltaChannel, which otherwise stores only changes
+        return value.value
+    return value
 
 
 def is_transcript_pointer(value: Any) -> bool:
@@ -97,6 +99,9 @@ def is_transcript_pointer(value: Any) -> bool:
 
 def _is_a(value: Any, name: str) -> bool:
     return isinstance(value, getattr(stored_types, name, ()))  # older versions lack these classes
+
+
+# The config of a graph, a node or a tool call.
 
 
 def waits_for_checkpoints(config: RunnableConfig) -> bool:
@@ -117,8 +122,9 @@ def context_of(config: RunnableConfig) -> object:
 def isolate_call_counters(config: RunnableConfig, resume_values: list[Any], first_subgraph: int) -> int:
     """Gives the config of one tool call its own counters for interrupts and subgraphs.
 
-    LangGraph numbers both for a whole node, in the node's "scratchpad", so its tool calls would share the numbers. With
-    the changed config, the call's next interrupts get `resume_values`, and its subgraphs count from `first_subgraph`.
+    LangGraph matches interrupts with their resume values by number, and counts for a whole node in its "scratchpad".
+    So two parallel tool calls could get each other's values. With the changed config, the call's next interrupts get
+    `resume_values`, and its subgraphs count from `first_subgraph`.
 
     It returns the number of the first interrupt without a resume value.
     """
@@ -143,6 +149,9 @@ def set_writer(config: RunnableConfig, writer: Any) -> None:
     config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SEND: writer}
 
 
+# ToolNode.
+
+
 def wrappers_of(node: ToolNode) -> tuple[Any, Any]:
     """Returns the `wrap_tool_call` and the `awrap_tool_call` of a node."""
     return node._wrap_tool_call, node._awrap_tool_call
@@ -151,6 +160,9 @@ def wrappers_of(node: ToolNode) -> tuple[Any, Any]:
 def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
     """Replaces the `wrap_tool_call` of a node."""
     node._wrap_tool_call = wrapper
+
+
+# LangChain's chat models.
 
 
 class _SilentHandler(_Handler):  # type: ignore[valid-type,misc]
@@ -170,14 +182,14 @@ def streaming_handler() -> BaseCallbackHandler:
 
 
 def without_stream(model: BaseChatModel, options: dict[str, Any], *, is_async: bool) -> dict[str, Any] | None:
-    """Returns the options with which a call does not stream, if it streams only because of its handlers."""
+    """Returns the options with which a model call does not stream. It is None unless only handlers make it stream."""
     manager = copy.copy(options["run_manager"])
-    plain = options | {"run_manager": manager}
+    without_handlers = options | {"run_manager": manager}
     streaming_class = _handlers._StreamingCallbackHandler
     manager.handlers = [handler for handler in manager.handlers if not isinstance(handler, streaming_class)]
     streams_with_handlers = model._should_stream(async_api=is_async, **options)
-    streams_without_handlers = model._should_stream(async_api=is_async, **plain)
-    return plain if streams_with_handlers and not streams_without_handlers else None
+    streams_without_handlers = model._should_stream(async_api=is_async, **without_handlers)
+    return without_handlers if streams_with_handlers and not streams_without_handlers else None
 
 
 def extend_model_calls(blocking: Callable[[Any], Any], awaiting: Callable[[Any], Any]) -> None:
@@ -185,6 +197,9 @@ def extend_model_calls(blocking: Callable[[Any], Any], awaiting: Callable[[Any],
     for name, decorate in (("_generate_with_cache", blocking), ("_agenerate_with_cache", awaiting)):
         method = getattr(BaseChatModel, name)
         setattr(BaseChatModel, name, functools.wraps(method)(decorate(method)))
+
+
+# LangGraph's loop, which runs a graph in rounds called supersteps.
 
 
 def continue_at_checkpoints(
@@ -195,24 +210,18 @@ def continue_at_checkpoints(
 ) -> None:
     """Patches LangGraph's loop, so that a graph continues at its checkpoint as if the host had not changed.
 
-    The patch applies to graphs whose checkpointer is an instance of `saver`. It prevents three problems:
+    The patch applies to graphs whose checkpointer is an instance of `saver`. The functions are methods of that class:
 
-    - The finished nodes of a subgraph, and a finished `error_handler`, would run again and repeat their messages.
-    - `recursion_limit` would count from zero again. `first_step(checkpointer, namespace)` returns the superstep at
-      which the count has begun.
-    - A subgraph with `checkpointer=True` that has not begun would resume its previous call, and ignore its input.
-      `is_new_call(checkpointer, config, metadata of the newest checkpoint)` detects that case.
-
-    `check_nodes(checkpointer, checkpoint, nodes, channels)` raises if a subgraph lacks a node that it needs.
+    - `first_step(namespace)` returns the superstep at which the count for `recursion_limit` has begun.
+    - `is_new_call(config, metadata)` reports whether the newest checkpoint of a subgraph is from its previous call.
+    - `check_nodes(checkpoint, nodes, channels)` raises if a subgraph lacks a node that its checkpoint needs.
     """
 
-    def begin(loop: Any, call: Callable[[], Any]) -> Any:
-        """Runs before a graph's first superstep. `call` is LangGraph's original method."""
-        # Some channels leave their value out of a checkpoint. Wrap them, so that each checkpoint is complete.
-        loop.channels = with_whole_values(loop.channels)
+    def before_first_superstep(loop: Any, original: Callable[[], Any]) -> Any:
+        loop.channels = with_whole_values(loop.channels)  # some channels would leave their values out of checkpoints
         settings = loop.config["configurable"]
         if settings.get(_names.CONFIG_KEY_RESUMING):
-            # LangGraph takes the graph for resumed. Correct that if it is a new call of a subgraph.
+            # A new call of a subgraph with `checkpointer=True` would resume the previous one, and ignore its input.
             is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
             settings[_names.CONFIG_KEY_RESUMING] = not is_new
         if _continues_at_checkpoint(loop):
@@ -221,22 +230,15 @@ def continue_at_checkpoints(
                 saved = CheckpointTuple(loop.config, loop.checkpoint, {}, None, loop.checkpoint_pending_writes)
                 check_nodes(loop.checkpointer, saved, loop.nodes, loop.channels)
             first = first_step(loop.checkpointer, loop.checkpoint_config["configurable"]["checkpoint_ns"])
-            if first is not None:
-                # `loop.stop` is the superstep at which `recursion_limit` ends the graph.
+            if first is not None:  # `recursion_limit` would count from zero again. It ends the graph at `loop.stop`
                 supersteps_made = loop.step - first
                 loop.stop -= supersteps_made
-        return call()
+        return original()
 
-    def add_error_handlers(loop: Any, call: Callable[[], None]) -> None:
-        """Lets LangGraph add the tasks of error handlers, and gives finished ones their writes, so they do not run."""
-        before = {*loop.tasks}
-        call()
-        loop._reapply_writes_to_succeeded_nodes({id: task for id, task in loop.tasks.items() if id not in before})
-
-    _extend_loop(saver, "_first", begin)
+    _extend_loop(saver, "_first", before_first_superstep)
     if hasattr(_Loop, "_resume_error_handlers_if_applicable"):  # since LangGraph 1.2
         LANGGRAPH.require_in(_Loop, "PregelLoop", "_reapply_writes_to_succeeded_nodes")
-        _extend_loop(saver, "_resume_error_handlers_if_applicable", add_error_handlers)
+        _extend_loop(saver, "_resume_error_handlers_if_applicable", _skip_finished_error_handlers)
 
 
 def _continues_at_checkpoint(loop: Any) -> bool:
@@ -252,6 +254,13 @@ def _reuse_writes_of_finished_nodes(loop: Any) -> None:
         # With `is_replaying`, LangGraph runs finished nodes again. Version 1.1 sets it if the config has the key
         # `checkpoint_id`, but each subgraph gets that key, with the value None.
         loop.is_replaying = False
+
+
+def _skip_finished_error_handlers(loop: Any, add_tasks_of_handlers: Callable[[], None]) -> None:
+    """Gives each finished `error_handler` its stored writes. LangGraph does not run a task that has writes."""
+    old_task_ids = {*loop.tasks}
+    add_tasks_of_handlers()
+    loop._reapply_writes_to_succeeded_nodes({id: task for id, task in loop.tasks.items() if id not in old_task_ids})
 
 
 def _extend_loop(saver: type, name: str, around: Callable[[Any, Callable[[], Any]], Any]) -> None:

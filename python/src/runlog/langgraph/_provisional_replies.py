@@ -1,10 +1,15 @@
-"""Keeps the texts that models are streaming to readers, until the nodes of these models end.
+"""Keeps the texts that models are streaming to readers until their nodes end, and decides which are provisional.
 
-Only then is it known whether a node keeps a text as a message. If the run stops earlier, a text stays as a partial
-reply, unless it is *provisional*: then it is withdrawn. This module decides which texts are provisional.
+If the run stops in the middle of a node, the partial reply to the user stays in the transcript. The other texts are
+*provisional*: the host withdraws them. For example, these texts begin to stream in a chat, one after the other:
 
-A node is a node of the graph. Its *namespace* is its path while it runs, such as `outer:TASK_ID|inner:TASK_ID`. A graph
-is a *chat* if its state has the channel `messages`.
+    a text of                  provisional are now
+    the node `reply`           none
+    an agent inside a tool     the agent's text, because it is *internal*
+    the node `translate`       all three, because nobody knows which node's text would have become the reply
+
+A graph is a chat if its state has the key `messages`. A *namespace* is the path of a running node, such as
+`outer:TASK_ID|reply:TASK_ID`.
 """
 
 import threading
@@ -22,25 +27,31 @@ class StreamedReply:
 
     namespace: str
     message: LiveMessage
-    may_stay: bool  # if False, its text is provisional. If True, `_update_provisional` decides
+    is_internal: bool
+    """Whether it counts as intermediate work, and not as the reply to the user."""
     deltas: list[str] = field(default_factory=list)
-    graph_id: str | None = None  # the id of the message in the graph. It is set when the model has finished
-    is_output: bool = False  # whether the node has no result but this text. `_message_events.py` then keeps it
+    id_in_graph: str | None = None
+    """The id of LangChain's message. It is set when the model has finished."""
+    is_node_output: bool = False
+    """Whether its node has returned nothing, so that this text is all that it has produced."""
+
+    @property
+    def text(self) -> str:
+        return "".join(self.deltas)
 
 
 class StreamedReplies:
     """The replies of running nodes, by LangChain's `run_id` of their model calls. Any thread may call this."""
 
     def __init__(self, execution: Execution, lock: threading.RLock, *, has_chat: bool) -> None:
-        """`has_chat` says whether the graph is a chat."""
         self._execution, self._lock, self._has_chat = execution, lock, has_chat
         self._replies: dict[uuid.UUID, StreamedReply] = {}
 
-    def begin(self, run_id: uuid.UUID, namespace: str, subagent: str | None, *, may_stay: bool) -> None:
+    def begin(self, run_id: uuid.UUID, namespace: str, subagent: str | None, *, is_internal: bool) -> None:
         """Adds the empty reply of a model call."""
-        reply = StreamedReply(namespace, new_reply_message(self._execution, subagent), may_stay)
+        reply = StreamedReply(namespace, new_reply_message(self._execution, subagent), is_internal)
         with self._lock:
-            self._mark_intermediate_replies(reply)
+            self._mark_internal_replies(reply)
             self._replies[run_id] = reply
 
     def get(self, run_id: uuid.UUID) -> StreamedReply | None:
@@ -61,7 +72,7 @@ class StreamedReplies:
             if reply := self._replies.get(run_id):
                 reply.message.withdraw()
                 message = new_reply_message(self._execution, reply.message.subagent)
-                self._replies[run_id] = StreamedReply(reply.namespace, message, reply.may_stay)
+                self._replies[run_id] = StreamedReply(reply.namespace, message, reply.is_internal)
 
     def withdraw(self, run_id: uuid.UUID) -> None:
         """Withdraws the text of a model call that has failed."""
@@ -70,10 +81,14 @@ class StreamedReplies:
         if reply:
             reply.message.withdraw()
 
-    def mark_as_output(self, namespace: str) -> None:
-        """Records that a node has no result but its texts."""
+    def withdraw_all(self, part_of_namespace: str) -> None:
+        """Withdraws the texts of the nodes that `take` selects."""
+        for reply in self.take(part_of_namespace):
+            reply.message.withdraw()
+
+    def mark_as_node_output(self, namespace: str) -> None:
         for reply in [*self._replies.values()]:
-            reply.is_output |= reply.namespace == namespace
+            reply.is_node_output |= reply.namespace == namespace
 
     def take(self, part_of_namespace: str) -> list[StreamedReply]:
         """Removes and returns the replies whose namespace contains a string, such as a task id. "" matches all."""
@@ -82,43 +97,30 @@ class StreamedReplies:
             return [self._replies.pop(id) for id in taken]
 
     def finish(self, replies: list[StreamedReply]) -> None:
-        """Records that the node of some taken replies has finished. They no longer depend on whether the run stops."""
+        """Records that the node of some taken replies has finished, so that they are no longer provisional."""
         self._execution.provisional_texts.ids -= {reply.message.id for reply in replies}
         self._update_provisional()
 
-    def _mark_intermediate_replies(self, new: StreamedReply) -> None:
-        """When a model call begins, clears `may_stay` of the replies that are intermediate work. There are two kinds:
-
-        - A finished reply in the same namespace. Its node calls a model again, so that reply can have been private.
-        - In a chat, the replies of parallel calls of one node, including the new reply. The calls can also be in
-          different tasks of that node, which LangGraph's `Send` starts.
-        """
+    def _mark_internal_replies(self, new: StreamedReply) -> None:
+        """Marks the replies that turn out to be internal when another model call begins."""
         for earlier in self._replies.values():
-            has_finished = bool(earlier.graph_id)
-            if earlier.namespace == new.namespace and has_finished:
-                earlier.may_stay = False
+            if earlier.namespace == new.namespace and earlier.id_in_graph:
+                earlier.is_internal = True  # it has finished, and its node calls a model again
             elif self._has_chat and node_names(earlier.namespace) == node_names(new.namespace):
-                earlier.may_stay = new.may_stay = False
+                # One node calls models in parallel, possibly in several tasks that LangGraph's `Send` has started.
+                earlier.is_internal = new.is_internal = True
         self._update_provisional()
 
     def _update_provisional(self) -> None:
-        """Updates the set of provisional messages, which are withdrawn if the run stops.
-
-        A cancelled node never says which of its texts it would have kept. So in a chat, a text stays only if it is the
-        single candidate.
-
-        A *candidate* is a text that has begun to stream and has `may_stay`. For example, a node and a subagent stream
-        one text each. The node's text is the single candidate, so only the subagent's text is provisional. If a second
-        node begins to stream, all three are provisional.
-        """
+        """Applies the rule at the top of this file to the texts that have begun to stream."""
         with self._lock:
             texts = [reply for reply in self._replies.values() if reply.message.started]
-            candidates = {reply.message.id for reply in texts if reply.may_stay}
-            self._execution.provisional_texts.ids |= {reply.message.id for reply in texts} - candidates
-            if self._has_chat and len(candidates) > 1:
-                self._execution.provisional_texts.ids |= candidates
+            possible_replies = {reply.message.id for reply in texts if not reply.is_internal}
+            self._execution.provisional_texts.ids |= {reply.message.id for reply in texts} - possible_replies
+            if self._has_chat and len(possible_replies) > 1:
+                self._execution.provisional_texts.ids |= possible_replies
             else:
-                self._execution.provisional_texts.ids -= candidates
+                self._execution.provisional_texts.ids -= possible_replies
 
 
 def new_reply_message(execution: Execution, subagent: str | None) -> LiveMessage:

@@ -9,21 +9,20 @@ from typing import Any
 
 from ._checkpointer import Saver
 from ._graph_state import GraphState
-from ._live_events import LiveEvents
 from ._message_events import ReaderUpdate
 from ._message_lookup import results_in
+from ._namespaces import graph_of
+from ._reader_updates import ReaderUpdates
 from ._record_format import Operation
 
 
 async def publish_sibling_messages(
-    saver: Saver, live_events: LiveEvents, state_at_interrupt: GraphState, first_after_interrupt: int
+    saver: Saver, reader_updates: ReaderUpdates, state_at_interrupt: GraphState, first_after_interrupt: int
 ) -> None:
     """Goes through the graph's history since the interrupt, and publishes the changes that this branch has not seen.
 
     A change is one step record with the graph's operations. `first_after_interrupt` is the index of the first change
-    after the interrupt. `live_events` tracks which messages readers have: its `record_` methods only take note of
-    messages, and `of_writes` returns what readers need. That is events for new messages, and corrections for those that
-    a node has edited or removed.
+    after the interrupt.
     """
     store = saver.store
     runs_of_branch = set(store.execution.branch["runIds"])
@@ -31,7 +30,7 @@ async def publish_sibling_messages(
 
     # The messages from before the interrupt are not new.
     for namespace, values in state_at_interrupt.paused_values(store.execution.held_run.thread_id):
-        live_events.record_state(namespace, {channel: saver.load(value) for channel, value in values.items()})
+        reader_updates.record_checkpoint(namespace, {channel: saver.load(value) for channel, value in values.items()})
 
     for index, change in enumerate(store.history.changes[first_after_interrupt:], first_after_interrupt):
         publishing_runs = {change.run_id, *republished_in.get(index, ())}
@@ -39,9 +38,9 @@ async def publish_sibling_messages(
         update = ReaderUpdate()
         for namespace, task_id, writes in _writes_in(change.operations, saver):
             if is_published:
-                live_events.record_writes(namespace, writes)
+                reader_updates.record_writes(namespace, writes)
             else:
-                output = live_events.of_writes(namespace, writes, task_id)
+                output = reader_updates.of_writes(namespace, writes, task_id)
                 update = ReaderUpdate(update.events + output.events, update.corrections + output.corrections)
         if update.events or update.corrections:
             # The operation `shown` ensures that a branch publishes the change only once.
@@ -56,6 +55,4 @@ def _writes_in(operations: Iterable[Operation], saver: Saver) -> Iterator[tuple[
                 yield namespace, task_id, [(channel, saver.load(value)) for _, channel, value in writes]
             case ["tool_result", call_key, result]:
                 node_namespace = call_key.partition(" ")[0]  # the first part of the call's key
-                # LangGraph joins nested namespaces with `|`. Without its last part, a node's is that of its graph.
-                namespace = node_namespace.rpartition("|")[0]
-                yield namespace, "", [("messages", results_in(saver.load(result)))]
+                yield graph_of(node_namespace), "", [("messages", results_in(saver.load(result)))]

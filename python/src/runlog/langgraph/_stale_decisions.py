@@ -27,9 +27,9 @@ async def check_decisions(
     """
     decisions = store.decisions()
     overtaken = {id: decisions[id] for id in decisions if reopened and reopened.is_overtaken(id)}
-    open_ids = await _open_interrupt_ids(graph, store) if overtaken or store.other_branch_decisions else set()
+    open_ids = await _open_interrupt_ids(graph, store) if overtaken or store.run_decisions.for_other_branches else set()
     # An overtaken interrupt is not stale if the graph has raised it again.
-    stale = {id: overtaken[id] for id in overtaken if id not in open_ids} | store.other_branch_decisions
+    stale = {id: overtaken[id] for id in overtaken if id not in open_ids} | store.run_decisions.for_other_branches
     current = _without(decisions, stale)
 
     brings_more = has_messages or bool(current)
@@ -68,7 +68,7 @@ async def _check_approved_calls(
     graph: Graph, store: StateStore, reopened: ReopenedInterrupts | None, decisions: Decisions
 ) -> None:
     """An approved tool call needs a paused node. There is none if this is another graph, or the node was renamed."""
-    approved = [id for id in decisions if id in store.tool_call_interrupts and consent_in(decisions[id])]
+    approved = [id for id in decisions if id in store.run_decisions.about_tool_calls and consent_in(decisions[id])]
     if not reopened or not approved:
         return
     settings = {"thread_id": store.execution.held_run.thread_id, "checkpoint_id": reopened.checkpoint_id}

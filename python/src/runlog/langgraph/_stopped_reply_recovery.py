@@ -4,7 +4,7 @@ A model's text streams to readers at once, but it enters the state only when its
 before that (it is cancelled or lost), the text is only in the conversation. The next input of the graph adds it.
 
 For example, the conversation is `Q1 A1 Q2 A2 Q3`. The user has cancelled the reply `A2` halfway, and has then sent
-`Q3`. The state ends with `Q2`, so the next input needs `A2`.
+`Q3`. The state ends with `Q2`, so the next input needs `A2`. If several texts were streaming at once, none is added.
 """
 
 from collections.abc import Iterator, Sequence
@@ -32,39 +32,35 @@ async def stopped_replies(
 ) -> list[JsonObject]:
     """Returns the partial replies in the AG-UI `conversation` that the state's messages lack, the newest first."""
     partial_replies: list[JsonObject] = []
-    # For each stopped run: the ids of the texts that streamed in parallel when its host died. They are no replies.
-    parallel_texts_by_run: dict[str, set[str]] = {}
-    for message, run_id in _replies_after_state(store, conversation, in_state):
-        if run_id not in parallel_texts_by_run:
-            if not await _has_stopped(store.execution, run_id):
-                break
-            parallel_texts_by_run[run_id] = await _parallel_texts(store.execution, run_id)
-        if message["id"] not in parallel_texts_by_run[run_id]:
-            partial_replies.append(message)
+    ambiguous_ids_by_run: dict[str, set[str]] = {}
+    for reply in _replies_after_state(store, conversation, in_state):
+        if reply.run_id not in ambiguous_ids_by_run:
+            if not await _has_stopped(store.execution, reply.run_id):
+                break  # that run has left no partial reply, and its input had the older ones
+            ambiguous_ids_by_run[reply.run_id] = await _ambiguous_text_ids(store.execution, reply.run_id)
+        if reply.message["id"] not in ambiguous_ids_by_run[reply.run_id]:
+            partial_replies.append(reply.message)
     return partial_replies
 
 
 def _replies_after_state(
     store: StateStore, conversation: Sequence[JsonObject], in_state: Sequence[Any]
 ) -> Iterator[_Reply]:
-    """Yields this graph's replies to the user, the newest first, back to the last message that the state has.
-
-    Two kinds of text are no replies: one that its graph node has not saved in a message, such as a guardrail's output
-    (an *unsaved reply*), and one of a subgraph outside the chat, such as an agent inside a tool (a *worker*).
-    """
+    """Yields this graph's replies to the user, the newest first, back to the last message that the state has."""
     last_reply_in_state = _last_reply(in_state)
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
             # The graph has got this message as input, together with all replies that were missing before it.
             return
-        if message["role"] != "assistant" or is_unsaved_reply(message):
+        if message["role"] != "assistant":
             continue
+        if is_unsaved_reply(message):
+            continue  # its node has ended without keeping it, as with the output of a guardrail
         if last_reply_in_state is not None and is_same_reply(message, last_reply_in_state):
             return
         if is_from_worker(message):
-            continue
-        # Only the messages of runs whose records the store has loaded (`run_ids`) count.
-        if run_id := writing_run_of(message, store.run_ids):
+            continue  # it is not part of the chat, as with an agent inside a tool
+        if run_id := writing_run_of(message, store.run_ids):  # otherwise another agent has written it
             yield _Reply(message, run_id)
 
 
@@ -78,13 +74,13 @@ async def _has_stopped(execution: Execution, run_id: str) -> bool:
     return bool(run and run["status"] in ("cancelled", "lost"))
 
 
-async def _parallel_texts(execution: Execution, run_id: str) -> set[str]:
-    """Returns the ids of the texts that were still streaming when a run's host died, if there are several.
+async def _ambiguous_text_ids(execution: Execution, run_id: str) -> set[str]:
+    """Returns the ids of the texts that were streaming when a run's host died, if there are several.
 
-    Nobody knows which of them would have become the reply, so none counts. A live host withdraws such texts itself.
+    Nobody knows which of them would have become the reply. The cluster has ended them after the host's last step
+    record. For example, this log gives `b` and `c`:
 
-    The cluster ends the open texts of a dead host, so their END events follow the run's last step record. The END of a
-    finished text comes before a step record, because the host stores the two together.
+        END a, step record, CONTENT b, CONTENT c, (the host dies), END b, END c
     """
     events = await _events_after_last_step_record(execution, run_id)
     ids = {event["messageId"] for event in events if _ends_reply(event)}

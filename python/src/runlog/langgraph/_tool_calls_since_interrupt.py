@@ -1,22 +1,27 @@
 """Finds the tool calls that failed runs have started since an interrupt, and what became of them.
 
-A run resumes an interrupt, starts tools, and fails. A person can then decide on the interrupt again. If the decision
-changes, the graph's state is *rolled back* to the interrupt. The next run must know which tools have begun. Each such
-call either runs again with the same idempotency key, or only gives the graph its old outcome. This module reads these
-facts from the *changes* after the interrupt. A change is a step record, with the operations on the state that it has.
+For example, the model makes the call `c1`, and the graph pauses for an approval. The next run stores these records:
 
-A tool's step is named `tool:CALL_ID#N`, and a step inside it `tool:CALL_ID#N/INNER`. A *call key* identifies a tool
-call in the graph's state: `NAMESPACE CALL_ID CHECKSUM COUNT`.
+    {"begin": "tool:c1#1"}
+    {"step": "tool:c1#1", ...}      `c1` returns. The model then makes the call `c2`
+    {"begin": "tool:c2#1"}
+    {"step": "tool:c2#1/fetch#1"}   a step inside `c2` ends. Then the run fails
+
+The person decides again. With the same decision, the graph goes on, and needs `open`, which has `c2`. With another, it
+is *rolled back* to the interrupt, and needs `before_interrupt`, which has `c1` with its result. The rollback stores
+these calls as *effects*, because their tools cannot be undone.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, cast
 from urllib.parse import unquote
 
 from .._api_types import JsonObject
 from .._records._scope_history import name_of
 from .._tool_call_ids import logged_id
+from ._checkpointer import Saver
 from ._decision_consent import Decisions
+from ._graph_state import GraphState
 from ._message_lookup import call_ids_in, field_of, messages_in
 from ._private_api import ERROR
 from ._record_format import StoredValue
@@ -29,60 +34,32 @@ _GRAPH_FIELDS = ("graph", "after", "call", "usage", "firstRunId", "withheld")
 
 
 class StartedCalls:
-    """Reads the changes after an interrupt in their order, because models reuse the ids of calls.
+    """Reads the records after an interrupt in their order, because models reuse the ids of calls."""
 
-    The result is two collections of calls that have begun. `before_interrupt` selects them by when the model has made
-    them, and `open` by whether they still lack a result. A call can be in both.
-
-    For example, the model makes the call `c1`, and the graph pauses for an approval. After that, `c1` runs and returns.
-    The model then makes `c2`, which begins, and the run fails. Now `before_interrupt` has `c1` with its result, and
-    `open` has `c2`. A rollback needs the first collection, and a run that continues needs the second.
-    """
-
-    def __init__(
-        self, effects: Mapping[str, JsonObject], values_at_interrupt: Iterable[Any], load: Callable[[StoredValue], Any]
-    ) -> None:
-        """Begins with the state at the interrupt.
-
-        `effects` has the calls that had begun before an earlier rollback: it maps the id of each to the stored fields
-        of its `StartedCall`. `values_at_interrupt` are the values of the graph's channels. `load` decodes a value.
-        """
+    def __init__(self, at_interrupt: GraphState, saver: Saver) -> None:
         self.before_interrupt: dict[str, StartedCall] = {}
-        """The calls that the model had made before the interrupt, by their ids."""
+        """The started calls that the model had made before the interrupt, by their ids."""
         self.open: dict[str, StartedCall] = {}
-        """The newest call for each id, unless the graph has got its result."""
-        self._load = load
-        # The ids of the messages that were seen already. A node can write an old message again.
-        self._known_ids = {field_of(message, "id") for message in messages_in([*values_at_interrupt])} - {None}
+        """The started calls whose result the graph lacks, by their ids. A call can be in both collections."""
+        self._load = saver.load
+        messages = messages_in([*_channel_values(at_interrupt, saver)])
+        self._seen_message_ids = {field_of(message, "id") for message in messages} - {None}
         self._made_since_interrupt: set[str] = set()  # the ids of the calls that the model has made since the interrupt
         self._running: set[str] = set()  # the ids of the calls that have begun an attempt since the last rollback
-        self._start_with(effects)
+        self._start_with(at_interrupt.effects)
 
-    def read(self, change: Change, decisions: Decisions, *, own: bool) -> None:
-        """Reads the next change. `decisions` are those of the run that has stored it.
-
-        `own` means that the current run has stored it. Its records are then not copied to the call, because the run has
-        loaded them with its other step records.
-        """
+    def read(self, change: Change, decisions: Decisions, *, is_of_this_run: bool) -> None:
+        """Reads the next record, and its operations on the graph's state. `decisions` are those of its run."""
         if (name := name_of(change.record)).startswith("tool:"):
-            self._read_step(change, name, decisions, own)
+            self._read_step(change, name, decisions, is_of_this_run=is_of_this_run)
         for operation in change.operations:
             match operation:
-                # A rollback has stored the calls that had begun before it.
                 case ["effects", effects]:
                     self._start_with(effects)
-                # A checkpoint below the node of a running call shows that a graph runs inside that call.
                 case ["checkpoint", _, namespace, *_]:
-                    for call_id in self._running & self.open.keys():
-                        started = self.open[call_id]
-                        node = (started.call or "").rpartition(f" {call_id} ")[0]  # the NAMESPACE of the call key
-                        started.has_graph |= namespace.startswith(f"{node}|")
-                # A call from before the interrupt has changed the runtime context of the outermost graph.
-                case ["context", _, "", call_id, stored] if (
-                    call_id in self.before_interrupt.keys() - self._made_since_interrupt
-                ):
-                    self.before_interrupt[call_id].context = [*self.before_interrupt[call_id].context, stored]
-                # A node has ended. Its messages can have new tool calls.
+                    self._read_checkpoint(namespace)
+                case ["context", _, "", call_id, stored]:  # "" is the namespace of the outermost graph
+                    self._read_context_change(call_id, stored)
                 case ["writes", *_, writes]:
                     self._read_messages([self._load(value) for _, channel, value in writes if channel != ERROR])
 
@@ -92,23 +69,35 @@ class StartedCalls:
         self._made_since_interrupt = set()
         self._running = set()
 
-    def _read_step(self, change: Change, name: str, decisions: Decisions, own: bool) -> None:
-        """Reads the record of a tool's step, or of a step inside it. Only the name of an inner step has a slash."""
+    def _read_step(self, change: Change, name: str, decisions: Decisions, *, is_of_this_run: bool) -> None:
+        """Reads the record of a tool's step, or of a step inside it."""
         record = change.record
-        tool, slash, inner = name.partition("/")
-        call_id = unquote(tool.removeprefix("tool:").rpartition("#")[0])
-        if not slash and "begin" in record:
-            self._begin_attempt(call_id, tool, change, decisions)
+        tool_step, slash, inner_step = name.partition("/")
+        is_inner = bool(slash)
+        call_id = unquote(tool_step.removeprefix("tool:").rpartition("#")[0])
+        if not is_inner and "begin" in record:
+            self._begin_attempt(call_id, tool_step, change, decisions)
         started = self.open.get(call_id)
         if not started:
             return
-        if "begin" in record or slash:  # any record but the end of the tool's own step
-            # Copy the record for the call's next attempt. Skip a record with the field `result`: the value of its step
-            # is in a TOOL_CALL_RESULT event, which the copy would lack.
-            if not own and "result" not in record:
-                started.records = [*started.records, _renamed(record, started.name + slash + inner)]
-        else:
+        if not is_inner and "begin" not in record:
             self._end_attempt(call_id, change)
+            return
+        # The call's next attempt needs a copy of the record, with two exceptions.
+        if is_of_this_run:
+            return  # the journal has the record already
+        if "result" in record:
+            return  # the step's value is in a TOOL_CALL_RESULT event, which the copy would lack
+        started.records = [*started.records, _renamed(record, started.name + slash + inner_step)]
+
+    def _begin_attempt(self, call_id: str, step_name: str, change: Change, decisions: Decisions) -> None:
+        """Records that an attempt of a tool begins. The first attempt opens the call."""
+        if call_id not in self.open:
+            self.open[call_id] = StartedCall(change.record.get("firstRunId", change.run_id), step_name)
+            if call_id not in self._made_since_interrupt:
+                self.before_interrupt.setdefault(call_id, self.open[call_id])
+        self.open[call_id].begin(change.record, decisions)
+        self._running.add(call_id)
 
     def _end_attempt(self, call_id: str, change: Change) -> None:
         """Records how the attempt of an open call has ended. The call stays open if the graph has got no result."""
@@ -121,24 +110,45 @@ class StartedCalls:
         if not record.get("interrupted"):
             started.result = _result_in(change)
 
-    def _begin_attempt(self, call_id: str, step_name: str, change: Change, decisions: Decisions) -> None:
-        """Records that an attempt of a tool begins. The first attempt opens the call."""
-        if call_id not in self.open:
-            self.open[call_id] = StartedCall(change.record.get("firstRunId", change.run_id), step_name)
-            if call_id not in self._made_since_interrupt:
-                self.before_interrupt.setdefault(call_id, self.open[call_id])
-        self.open[call_id].begin(change.record, decisions)
-        self._running.add(call_id)
+    def _read_checkpoint(self, namespace: str) -> None:
+        """A checkpoint below the node of a running call shows that a graph runs inside that call."""
+        for call_id in self._running & self.open.keys():
+            started = self.open[call_id]
+            call_key = started.call or ""  # `NODE_NAMESPACE CALL_ID CHECKSUM COUNT`
+            node_namespace = call_key.rpartition(f" {call_id} ")[0]
+            started.has_graph |= namespace.startswith(f"{node_namespace}|")
+
+    def _read_context_change(self, call_id: str, stored: StoredValue) -> None:
+        """Keeps what a call from before the interrupt has written into the runtime context."""
+        if call_id in self.before_interrupt and call_id not in self._made_since_interrupt:
+            started = self.before_interrupt[call_id]
+            started.context = [*started.context, stored]
 
     def _read_messages(self, values: list[Any]) -> None:
         """Records the tool calls of new messages. A new call replaces an open one with the same id."""
         for message in messages_in(values):
-            if (id := field_of(message, "id")) not in self._known_ids:
-                if id is not None:  # a message without an id always counts as new
-                    self._known_ids.add(id)
-                for call_id in (logged_id(graph_id) for graph_id in call_ids_in(message) if graph_id):
+            message_id = field_of(message, "id")
+            if message_id in self._seen_message_ids:
+                continue  # a node has written an old message again
+            if message_id is not None:
+                self._seen_message_ids.add(message_id)
+            for provider_id in call_ids_in(message):
+                if provider_id:
+                    call_id = logged_id(provider_id)
                     self._made_since_interrupt.add(call_id)
                     self.open.pop(call_id, None)
+
+
+def _channel_values(state: GraphState, saver: Saver) -> Iterator[Any]:
+    """Yields values that together have all messages of the paused graphs."""
+    thread = saver.store.execution.held_run.thread_id
+    for namespace, stored in state.paused_values(thread):
+        values = {channel: saver.load(value) for channel, value in stored.items()}
+        yield values
+        # A checkpoint lacks the list if an older package has stored a DeltaChannel, or if the channel has a format of
+        # its own. The writes to the channel have the messages, too.
+        if not isinstance(values.get("messages"), list):
+            yield from map(saver.load, state.written(thread, namespace, "messages"))
 
 
 def _renamed(record: JsonObject, name: str) -> JsonObject:

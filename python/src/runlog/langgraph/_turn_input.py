@@ -1,13 +1,13 @@
 """Prepares the input with which a graph begins a new turn of a chat.
 
-The graph's state lasts from run to run, so the input has only what the state lacks:
+The graph's state lasts from run to run, so the input has only what the state lacks. For example:
 
-1. A result for each tool call that the last run has left open. These come first.
-2. New user messages, replies that this graph has not written, and partial replies that readers have got from a stopped
-   run. They follow in the order of the conversation. If the user's code has passed messages, those follow instead.
+    the last run                           the input for the user's next message `Q2`
+    has finished                           Q2
+    was lost during the tool call `c1`     a result for `c1`, Q2
+    was cancelled during the reply `A1`    the part of `A1` that the user has read, Q2
 
-For example, a run was lost during the tool call `c1`, and the user then sends a message. The input has a result for
-`c1`, and then that message.
+If the user's code passes messages to `invoke`, these follow the results instead of the messages of the conversation.
 """
 
 from typing import Any, NamedTuple
@@ -51,9 +51,7 @@ class TurnInput:
         new_messages = self.new_messages()
         if input is None or has_messages(input):
             input = await self._chat_input(input, new_messages)
-        # If a person changes a decision, the graph is rolled back to its interrupt. `effects` has the tool calls that
-        # had begun before such a rollback. A new turn does not need them, so the next commit empties it.
-        if self._store.state.effects:
+        if self._store.state.effects:  # the tool calls that failed runs had begun. Only their own turn needs them
             self._store.deferred_operations.append(["effects", {}])
         return Turn(input, [message["id"] for message in new_messages])
 
@@ -66,8 +64,6 @@ class TurnInput:
         conversation = self._run.messages
         checkpoint_id = self._store.state.newest_checkpoint(self._held_run.thread_id)
         in_state = await self._messages_at(checkpoint_id)
-        # A checkpoint in a thread without an `invoke` is a copy: `from_checkpointer` has imported it from the app's old
-        # checkpointer. Readers may not have the tool calls of such a chat, so no results are published for them.
         was_invoked = any(self._store.state.invocations.values())
 
         # A run has stopped either during tool calls, or during a reply.
@@ -77,7 +73,9 @@ class TurnInput:
         if was_invoked:
             await self._complete_calls(results)
         elif checkpoint_id:
-            lacking_ids -= await covered_by_copy(self._saver)  # the copy has these messages already
+            # No `invoke` has stored this checkpoint, so it is a copy from the app's old checkpointer. It has some of
+            # the messages already. Readers may lack its tool calls, so they get no results.
+            lacking_ids -= await covered_by_copy(self._saver)
 
         if input is None:
             input = {}
@@ -102,17 +100,17 @@ class TurnInput:
         await keep_writes(self._saver, self._graph.channels, finished_call_ids)
 
     def _filter_passed_messages(self, messages: list[Any], conversation: list[Any], in_state: list[Any]) -> list[Any]:
-        """Returns the messages of a user-supplied input that the graph should get.
+        """Returns those of the messages from the user's code that the graph should get.
 
-        The input can be all of `run.messages`, which also has the replies of *workers*: subgraphs whose messages are
-        not part of the chat, such as an agent inside a tool. The graph's model would take those for its own replies.
-        A *subagent* is a worker whose messages have a `subagentRunId`.
+        They can be the whole transcript. That also has the replies of *workers*: subgraphs outside the chat, such as
+        an agent inside a tool. The graph's model would take those for its own replies.
         """
-        if replaces_by_id(self._graph.channels.get("messages")):
-            # The state keeps its old messages. So leave out those, and the replies of all workers.
-            return without_known(without_workers(messages, in_state, is_from_worker), conversation, in_state)
-        # This state may have dropped a subgraph's reply that was part of the chat, so its absence proves nothing. Leave
-        # out only the messages of subagents.
+        state_keeps_old_messages = replaces_by_id(self._graph.channels.get("messages"))
+        if state_keeps_old_messages:
+            chat_messages = without_workers(messages, in_state, is_from_worker)
+            return without_known(chat_messages, conversation, in_state)
+        # A worker's reply can have entered the chat, and this state can have dropped it since. So leave out only the
+        # replies that readers see apart from the chat, as those of a subagent.
         return without_workers(messages, in_state, is_from_subagent)
 
     def _without_rejected_attachments(self, messages: list[Any]) -> Any:

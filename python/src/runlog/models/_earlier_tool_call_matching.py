@@ -1,8 +1,10 @@
 """Finds the tool call of an earlier run for which a library invokes a durable tool.
 
-A run can end before a tool has run, usually with an interrupt that asks for a person's approval. A later run then
-invokes the tool. A tool call is "free" until an invocation "takes" it, by beginning the step that is named after the
-call. If no call matches for certain, the tool runs as a standalone step, which gives no call a result.
+For example, the model makes the call `c1`, `pay(amount=9)`, and the run ends to ask for an approval. In the next run,
+the library invokes the function `pay` with `amount=9`, but without an id. This *invocation* matches `c1`, and *takes*
+it: the tool runs as the step `tool:c1`, which gives `c1` its result. Until then, `c1` is *free*.
+
+If no call matches for certain, the tool runs as a *standalone step*, which gives no call a result.
 """
 
 from .._errors import RunlogError
@@ -19,7 +21,6 @@ class EarlierCallMatcher:
 
     def __init__(self, execution: Execution, invocation: ToolInvocation, calls: list[EarlierCall]) -> None:
         self._execution = execution
-        # Which steps the invocations have taken in each scope. A scope is the agent, or one attempt at a step.
         self._scope_states = execution.singleton(ScopeStates)
         self._invocation = invocation
         if calls:
@@ -38,19 +39,53 @@ class EarlierCallMatcher:
             raise self._execution.fail(RunlogError("ambiguous_call", reason))
         return self.take(best_calls)
 
+    def _best_among(self, calls: list[EarlierCall]) -> list[EarlierCall]:
+        """Returns the calls that match best.
+
+        The invocation must have all arguments of the call, because a program can also run a tool without a model.
+        """
+        distances = {call: self._invocation.distance_to(call) for call in calls}
+        calls_with_all_arguments_passed = [call for call in calls if distances[call].lacking == 0]
+        candidates = self._likeliest_group(calls_with_all_arguments_passed)
+        if not candidates:
+            if any(map(_is_approved, calls)):
+                warn_once(
+                    "a tool has other arguments than its approved call, so that call gets no result. %s", ID_ADVICE
+                )
+            return []
+        least_distance = min(distances[call] for call in candidates)
+        return [call for call in candidates if distances[call] == least_distance]
+
+    def _likeliest_group(self, calls: list[EarlierCall]) -> list[EarlierCall]:
+        """Returns the approved calls, or else those that need no approval, or else those that lack it."""
+        for is_in_group in (_is_approved, _may_run_without_approval, self._lacks_approval):
+            if group := [call for call in calls if is_in_group(call)]:
+                return group
+        return []
+
+    def _lacks_approval(self, call: EarlierCall) -> bool:
+        is_resolved_by_another_run = call.interrupt_state == "closed"
+        if call.interrupt_state is None or is_resolved_by_another_run:
+            return False
+        # A call without arguments would match any invocation. So it counts only if that has no arguments either.
+        return bool(leaves_of(call.arguments)) or not self._invocation.leaves
+
     def take(self, best_calls: list[EarlierCall]) -> ToolStep:
         """Takes the first of some calls that fit equally well, unless the result could go to the wrong one."""
         call = best_calls[0]
-        has_never_begun = not self._has_begun_anywhere(call)
-        if has_never_begun and self._has_begun_as_standalone_step():
+        if self._has_begun_anywhere(call):  # its step must continue
+            self._check_available(call)
+            return self._take_step_of(call)
+
+        if self._has_begun_as_standalone_step():
             return self._invocation.standalone_step
         self._check_available(call)
-        # If the best calls differ from each other, taking the first is a guess. Then none of them gets the result.
-        if has_never_begun and not are_interchangeable(best_calls):
+        if not are_interchangeable(best_calls):  # taking the first would be a guess
             return self._invocation.standalone_step
-        if has_never_begun and call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
-            advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
-            warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
+        self._warn_of_unclear_decision(call)
+        return self._take_step_of(call)
+
+    def _take_step_of(self, call: EarlierCall) -> ToolStep:
         self._scope_states.take(call.step)
         self._scope_states.used_call_ids.add(call.id)
         return ToolStep(call.step, call.id)
@@ -81,36 +116,10 @@ class EarlierCallMatcher:
         if not call.has_begun and call.interrupt_state not in (None, "approved"):
             raise not_approved_error(call.id, call.interrupt_state)
 
-    def _best_among(self, calls: list[EarlierCall]) -> list[EarlierCall]:
-        """Returns the calls that match best.
-
-        The invocation must have all arguments of the call, because a program can also run a tool without a model.
-        """
-        distances = {call: self._invocation.distance_to(call) for call in calls}
-        # `lacking` counts the values in the call's arguments that the invocation does not have.
-        candidates = self._likeliest_group([call for call in calls if distances[call].lacking == 0])
-        if not candidates:
-            if any(map(_is_approved, calls)):
-                warn_once(
-                    "a tool has other arguments than its approved call, so that call gets no result. %s", ID_ADVICE
-                )
-            return []
-        least_distance = min(distances[call] for call in candidates)
-        return [call for call in candidates if distances[call] == least_distance]
-
-    def _likeliest_group(self, calls: list[EarlierCall]) -> list[EarlierCall]:
-        """Returns the approved calls, or else those that need no approval, or else those that lack it."""
-        for is_in_group in (_is_approved, _may_run_without_approval, self._lacks_approval):
-            if group := [call for call in calls if is_in_group(call)]:
-                return group
-        return []
-
-    def _lacks_approval(self, call: EarlierCall) -> bool:
-        # "closed" means that another run has resolved the interrupt.
-        if call.interrupt_state in (None, "closed"):
-            return False
-        # A call without arguments would match any invocation. So it counts only if that has no arguments either.
-        return bool(leaves_of(call.arguments)) or not self._invocation.leaves
+    def _warn_of_unclear_decision(self, call: EarlierCall) -> None:
+        if call.id in self._execution.singleton(EarlierCalls).interrupts.unclear_call_ids:
+            advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
+            warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
 
 
 def _is_approved(call: EarlierCall) -> bool:
@@ -118,8 +127,5 @@ def _is_approved(call: EarlierCall) -> bool:
 
 
 def _may_run_without_approval(call: EarlierCall) -> bool:
-    """Returns whether a call has no interrupt, and this run may execute or continue it.
-
-    A call `is_due` if it is in the last reply, or if this run resumes an interrupt.
-    """
+    """Returns whether a call has no interrupt, and this run is expected to execute it or to continue it."""
     return not call.interrupt_state and (call.is_due or call.has_begun)
