@@ -1,8 +1,8 @@
-// Executes the agent of one held run. There are two kinds of agent, and only its behaviour shows which kind it is:
-// - It uses steps, which write their own events. When it returns or throws, run-ending.js ends the run.
-// - It returns a source of events, which source-recording.js appends.
+// Executes the agent of one held run. Only the agent's behaviour shows which kind it is:
 //
-// If the work stops first, for example after a cancel or a lost lease, stopped-run-cleanup.js leaves the run.
+//   (run) => run.step("charge", charge)    uses steps, which write their own events. When it returns, the run ends
+//   () => 42                               returns a plain value, and ends like an agent with steps
+//   async function* () { yield event; }    returns a *source* of events, which the host appends
 import { isResult, isSource, iterate } from "../event-sources/source-iteration.js";
 import { unlessAborted } from "../platform/timers.js";
 import { endRunWithSteps } from "./run-ending.js";
@@ -11,7 +11,7 @@ import { recordSource } from "./source-recording.js";
 /** @import { HeldRun, Nodes, Outcome, Steps } from "../types.js" */
 
 /**
- * @typedef {import("./source-recording.js").SourceOptions & { result?: boolean }} Options with `result`, RUN_FINISHED
+ * @typedef {import("./source-reader.js").SourceOptions & { result?: boolean }} Options with `result`, RUN_FINISHED
  *   gets what the agent returns
  */
 
@@ -28,23 +28,18 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
   const agentResult = (async () => agent())();
   // `halted` aborts when no step may begin. An agent that catches all errors might then never end.
   const resultUnlessHalted = unlessAborted(agentResult, steps.halted);
-  // The agent's result is wanted if this run is the child of a caller, or if the option `result` is set.
-  const wantsResult = Boolean(heldRun.claim?.callerRunId || options.result);
+  const runNeedsResult = Boolean(heldRun.claim?.callerRunId || options.result); // a child's caller waits for one
   try {
-    // Did the agent return a plain value, and not events? An empty array, for example, could be both:
-    // - If a result is wanted, each value counts that is not clearly a source of events.
-    // - Otherwise a value counts only if it cannot be read as events, and comes from an agent function (`hasAgent`).
-    //   A program can also pass events instead of a function.
     const hasReturnedValue = await resultUnlessHalted.then(
-      (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
+      (result) => isPlainValue(result, steps, runNeedsResult),
       () => false,
     );
     heldRun.signal.throwIfAborted();
-    // An agent that returns a value without having called a step ends like one with steps. `ready` sets `steps.used`.
-    if (hasReturnedValue) void steps.ready();
+    if (hasReturnedValue) void steps.ready(); // this sets `steps.used`, as the call of a step does
     if (steps.used) return await endRunWithSteps(heldRun, steps, resultUnlessHalted, options.result);
   } catch (error) {
-    steps.forbid(); // rejects all further steps
+    // The work has stopped, for example after a cancel or a lost lease.
+    steps.forbid();
     closeUnreadSource(agentResult);
     // Settles when the agent's code can have no further effect.
     const codeEnded = steps.used ? steps.functionsReturned() : agentResult;
@@ -56,6 +51,18 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
 }
 
 /**
+ * Tells a plain value from a source of events. Some results, such as an empty array, could be both.
+ * @param {unknown} result
+ * @param {Steps} steps
+ * @param {boolean} runNeedsResult
+ */
+function isPlainValue(result, steps, runNeedsResult) {
+  if (runNeedsResult) return !isSource(result); // in doubt, it is a value
+  if (!steps.hasAgent) return false; // the program has passed events instead of an agent function
+  return isResult(result); // in doubt, it is a source
+}
+
+/**
  * Closes the source that an agent may still return after its run has stopped.
  * @param {Promise<unknown>} agentResult
  */
@@ -64,7 +71,7 @@ function closeUnreadSource(agentResult) {
 }
 
 /**
- * Rejects all further steps of an agent that has used none.
+ * Declares that the agent returns events: it may call no steps, and its model requests do not become steps.
  * @param {Steps} steps
  * @param {Promise<unknown>} agentResult
  */
@@ -72,8 +79,7 @@ function switchToEvents(steps, agentResult) {
   steps.forbid();
   agentResult.then(
     () => {
-      // `remains` outlives the run. With this flag, the durable fetch passes the requests of this agent's code through.
-      steps.remains.returnsEvents = true;
+      steps.remains.returnsEvents = true; // `remains` is what the agent's async context keeps of its run
     },
     () => {},
   );

@@ -1,5 +1,8 @@
 // Implements `check`, which tests before a deploy whether new code can continue the open runs. This file selects the
-// runs and collects the results. read-only-replay.js tries the new code on each run, and writes nothing.
+// runs, replays them in parallel, and builds the report.
+//
+// Say 10 runs are open. 3 belong to another agent, so they are *left out*. 1 has no step records yet, so it is
+// *skipped*. The other 6 are *checked*, and the report lists those in which the new code diverges.
 import { lifetimesLevel } from "../cluster/levels.js";
 import { rowsOf } from "../cluster/paginated-lists.js";
 import { filterQuery } from "../cluster/run-filter.js";
@@ -15,8 +18,9 @@ import { checkSummarize, summarizing } from "./summarize-option.js";
  * @typedef {Object} LeftOut the open runs that do not match `agent` and `prefix`, or that exceed `max`
  * @property {number} count
  * @property {RunInfo} [oldest]
- * @typedef {(run: RunInfo, onCall: () => void) => Promise<ReplayResult | undefined>} Replay calls `onCall` just before
- *   the agent. It resolves with undefined for a *skipped* run: one that was selected, but has nothing to compare
+ *
+ * @typedef {(run: RunInfo, beforeAgent: () => void) => Promise<ReplayResult | undefined>} Replay resolves with
+ *   undefined for a skipped run
  */
 
 /** This many workers read and replay runs at the same time. */
@@ -47,10 +51,10 @@ export async function check(log, agent, options) {
 
   /** @type {LeftOut} */
   const leftOut = { count: 0 };
-  const runs = openRuns(log, { ...options, max, signal: stop.signal }, leftOut);
+  const runs = selectRuns(log, { ...options, max, signal: stop.signal }, leftOut);
   /** @type {Replay} */
-  const replay = (run, onCall) =>
-    replayReadOnly(log, summarizing(agent, summarize), run, { signal: stop.signal, declared }, onCall);
+  const replay = (run, beforeAgent) =>
+    replayReadOnly(log, summarizing(agent, summarize), run, { signal: stop.signal, declared }, beforeAgent);
   const { allStarted, replays } = startReplays(runs, replay, stop);
   await allStarted;
   const results = await Promise.all(replays);
@@ -59,6 +63,33 @@ export async function check(log, agent, options) {
   stop.signal.throwIfAborted();
   if (results.length === 0) warnOfEmptySelection(leftOut);
   return reportOf(results, leftOut.count);
+}
+
+/**
+ * Yields the open runs that the options select, the oldest first.
+ * @param {Client} log
+ * @param {CheckOptions & { max: number }} options
+ * @param {LeftOut} leftOut is updated with the other open runs
+ * @returns {AsyncGenerator<RunInfo>}
+ */
+async function* selectRuns(log, { agent, prefix, max, signal }, leftOut) {
+  const query = await filterQuery(log, { status: "running", signal }, { order: "asc" });
+  const prefixWithTenant = log._tenant.inCluster(prefix ?? "");
+  const isOfAgent = (/** @type {RunInfo} */ run) => (run.agent || undefined) === (agent ?? undefined);
+  // The API cannot do this filtering, because its `prefix` matches only the ids of runs.
+  const hasPrefix = (/** @type {RunInfo} */ run) =>
+    run.runId.startsWith(prefixWithTenant) || run.threadId.startsWith(prefixWithTenant);
+
+  let selected = 0;
+  for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
+    if (isOfAgent(run) && hasPrefix(run) && selected < max) {
+      selected++;
+      yield run;
+    } else {
+      leftOut.count++;
+      leftOut.oldest ??= run;
+    }
+  }
 }
 
 /**
@@ -76,10 +107,10 @@ function startReplays(runs, replay, stop) {
     for await (const run of runs) {
       stop.signal.throwIfAborted();
       await new Promise((takeNextRun) => {
-        const onCall = () => {
+        const beforeAgent = () => {
           void pause(workerWaitMs).then(takeNextRun);
         };
-        const result = replay(run, onCall).catch(abort);
+        const result = replay(run, beforeAgent).catch(abort);
         replays.push(result.finally(() => takeNextRun(undefined)));
       });
     }
@@ -113,31 +144,4 @@ function warnOfEmptySelection({ count, oldest }) {
   console.warn(
     `runlog: check has left out all ${count} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`,
   );
-}
-
-/**
- * Yields the open runs that the options select, the oldest first, with the ids of the cluster. As for `serve`, `prefix`
- * may match the id of the run or that of its thread. The API's `prefix` matches only the former, so this filters here.
- * @param {Client} log
- * @param {CheckOptions & { max: number }} options
- * @param {LeftOut} leftOut is updated with the other open runs
- * @returns {AsyncGenerator<RunInfo>}
- */
-async function* openRuns(log, { agent, prefix, max, signal }, leftOut) {
-  const query = await filterQuery(log, { status: "running", signal }, { order: "asc" });
-  // `inCluster` adds the tenant's prefix, which the ids in the list have.
-  const start = log._tenant.inCluster(prefix ?? "");
-  let count = 0;
-  for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
-    const matches =
-      (run.agent || undefined) === (agent ?? undefined) &&
-      (run.runId.startsWith(start) || run.threadId.startsWith(start));
-    if (matches && count < max) {
-      count++;
-      yield run;
-    } else {
-      leftOut.count++;
-      leftOut.oldest ??= run;
-    }
-  }
 }

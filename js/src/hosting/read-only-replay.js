@@ -1,20 +1,16 @@
-// Replays one open run with new code, and reports where the code no longer fits the run's step records. The client's
-// method `check` does this for the open runs of an agent.
+// Replays one open run with new code, for the client's method `check`, and reports where the code no longer fits.
 //
-// The agent is executed as it would be on the run's next host. But this host has no lease, its appends are dropped, and
-// no new step begins. The replay is stopped when the agent has called all recorded steps. It stops with the error code
-// "released", as if the host had given the run back, which is no failure.
-import { AppendBatcher } from "../cluster/append-batching.js";
+// Say the run has records of the steps "model" and "charge". The agent is executed as on the run's next host, but
+// nothing is written, and no new step begins. If it calls both steps, the replay stops, and the code fits. If it calls
+// "model" and then throws, the result says that the run diverges at "charge".
 import { readInput, readMessages } from "../cluster/agent-conversation-reads.js";
 import { runPath } from "../cluster/api-paths.js";
 import { RunlogError, hasCode } from "../errors.js";
-import { Clock } from "../lease/clock.js";
-import { ConcurrencySlots } from "../lease/concurrency-slots.js";
-import { HeldRun } from "../lease/held-run.js";
 import { reorderedText } from "../records/same-name-warning.js";
 import { textOf } from "../steps/errors.js";
+import { ReadOnlyRun } from "./read-only-run.js";
 import { inputsOf } from "./run-input.js";
-/** @import { Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
+/** @import { Checked, Client, HeldRun, RunInfo, Steps, Timer } from "../types.js" */
 
 /**
  * @typedef {Checked["diverged"][number]} Problem
@@ -23,13 +19,8 @@ import { inputsOf } from "./run-input.js";
  * @property {Problem} [reordered] a step that the agent has called too early, among several with the same name
  */
 
-/**
- * The agent gets about as much time to call a recorded step as the earlier host has needed. That host's time includes
- * its sleeps, so at most this much of it counts.
- */
-const maxEarlierHostMs = 10_000;
 /** How long the whole replay may take. It ends an agent that stays in code outside steps. */
-const maxIdleMs = 30_000;
+const maxReplayMs = 30_000;
 /** How often the replay is checked for its end. */
 const pollMs = 100;
 
@@ -39,15 +30,15 @@ const pollMs = 100;
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
- * @param {{ signal: AbortSignal, declared: boolean }} options `declared` says that the agent has a declared type of
- *   input. A run that resumes an interrupt then also gets the fields of the first input
- * @param {() => void} onCall is called when the run has been read, just before the agent
+ * @param {{ signal: AbortSignal, declared: boolean }} options `declared`: the agent has an input type from
+ *   `defineAgent`
+ * @param {() => void} beforeAgent is called when the run has been read
  * @returns {Promise<ReplayResult | undefined>}
  */
-export async function replayReadOnly(log, agent, run, { signal, declared }, onCall) {
+export async function replayReadOnly(log, agent, run, { signal, declared }, beforeAgent) {
   if (run.tail === 0) return undefined;
   const { _nodes: nodes, _tenant: tenant } = log;
-  // If the run is a retry, its creator is that of the first failed run, as on a real host.
+  // As on a real host, a retry has the creator of the run with which the retries began (`firstRunId`).
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
   const heldRun = new ReadOnlyRun(nodes, { ...run, createdBy });
   /**
@@ -61,7 +52,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, onCa
   // `_start` calls this before the agent, to get the fields of the agent's argument. `steps` has the run's records.
   const readContext = async (/** @type {Steps} */ steps) => {
     // Skip a run without step records. Its agent may return events, and would then do real work.
-    if (!steps.used) throw new RunlogError("released", "the run has no steps");
+    if (!steps.used) throw deliberateStop("the run has no steps");
     const [input = {}, messages] = await Promise.all([readInput(nodes, heldRun), readMessages(nodes, heldRun)]);
     const inputs = await inputsOf(nodes, heldRun, input, declared);
     const context = {
@@ -72,7 +63,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, onCa
     };
     timer = stopAtEndOfRecords(heldRun, steps);
     replayedSteps = steps;
-    onCall();
+    beforeAgent();
     return Object.assign(inputs, context);
   };
 
@@ -85,17 +76,22 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, onCa
 }
 
 /**
+ * Returns a reason to stop that is no failure: the code "released" says that the host gives the run back.
+ * @param {string} message
+ */
+const deliberateStop = (message) => new RunlogError("released", message);
+
+/**
  * Stops the run when the agent has called all recorded steps, or its time is over. The caller clears the interval.
  * @param {HeldRun} heldRun
  * @param {Steps} steps
  */
 function stopAtEndOfRecords(heldRun, steps) {
-  const deadline = performance.now() + maxIdleMs;
+  const deadline = performance.now() + maxReplayMs;
   return setInterval(() => {
     // `missing` names the first recorded step that the agent has not called yet.
     const hasCalledAllSteps = steps.missing === undefined;
-    if (hasCalledAllSteps || performance.now() > deadline)
-      heldRun.stop(new RunlogError("released", "the check is over"));
+    if (hasCalledAllSteps || performance.now() > deadline) heldRun.stop(deliberateStop("the check is over"));
   }, pollMs);
 }
 
@@ -103,7 +99,7 @@ function stopAtEndOfRecords(heldRun, steps) {
  * @param {string} runId as the program knows it
  * @param {RunInfo} run
  * @param {Steps} steps after the replay
- * @param {unknown} error with which the replay has ended. It is undefined if the replay was only stopped
+ * @param {unknown} error with which the replay has failed, if it has
  * @returns {ReplayResult}
  */
 function problemsOf(runId, run, { missing, reordered }, error) {
@@ -122,42 +118,6 @@ function problemsOf(runId, run, { missing, reordered }, error) {
  */
 function messageOf(step, error) {
   if (hasCode(error, "steps_diverged", "context_lost")) return error.message;
-  if (error === undefined) return `The agent has not called the step ${step} within ${maxIdleMs / 1000} s.`;
+  if (error === undefined) return `The agent has not called the step ${step} within ${maxReplayMs / 1000} s.`;
   return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
-}
-
-/** Stands for the held run of the next host. It has no lease, and discards all writes. */
-class ReadOnlyRun extends HeldRun {
-  /**
-   * @param {Nodes} nodes
-   * @param {RunInfo} run
-   */
-  constructor(nodes, run) {
-    const slot = new ConcurrencySlots(1, { onFree() {}, onLack() {} }).assign();
-    // `blank: false` makes the host read the step records. `limited: false` says that the run has no slot in a
-    // concurrency limit of the cluster.
-    const claim = { seat: slot, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
-    super(nodes, new AppendBatcher(nodes), {
-      ...run,
-      holder: "check",
-      // The epoch of a takeover, which is at least 2.
-      epoch: Math.max(run.epoch, 1) + 1,
-      leaseMs: 0,
-      takeoverMs: 0,
-      askedAt: 0,
-      claim,
-    });
-    // With `onlyReads`, the execution stops at the first step that has no record, instead of running it.
-    this.test = { earlierMs: maxEarlierHostMs, onlyReads: true };
-  }
-
-  async append() {
-    return { tail: this.tail, exact: true };
-  }
-
-  async appendWhole() {}
-
-  async appendLast() {}
-
-  async release() {}
 }

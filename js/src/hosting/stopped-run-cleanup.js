@@ -1,10 +1,10 @@
-// A host's work on a run can stop before the agent has ended. This file then leaves the run, and finds out what became
-// of it. The reason of the stop decides what the host still does:
-// - The run was cancelled: the host releases it, and the cluster ends it.
-// - Another host has the run, so this one is fenced: it does nothing.
-// - The cluster has ended or deleted the run: the host only reads how.
-// - Any other reason: the host gives the run up, so that another host can continue it. It either releases the lease at
-//   once, or abandons it, which means that it lets the lease expire. The outcome has the status "released" for both.
+// A host's work on a run can stop before the agent has ended. This file does what is left, and returns the outcome:
+//
+//   reason of the stop                  the host                                    usual status of the outcome
+//   somebody has cancelled the run      releases it, so that the cluster ends it    "cancelled"
+//   another host has the run            does nothing                                "fenced"
+//   the run was ended or deleted        reads how it has ended                      "ended"
+//   any other, such as a drain          gives it up, for another host to continue   "released"
 import { readRun } from "../cluster/api-paths.js";
 import { CallInDoubt } from "../cluster/proxy-rejected-writes.js";
 import { RunlogError, hasCode } from "../errors.js";
@@ -19,7 +19,7 @@ const endPollMs = 20;
 /**
  * Leaves a run whose work has stopped, and returns the outcome.
  * @param {Nodes} nodes
- * @param {HeldRun} heldRun
+ * @param {HeldRun} heldRun one from an older copy of this package can lack the methods that are called with `?.`
  * @param {unknown} error why the work has stopped
  * @param {Promise<unknown>} codeEnded settles when the code of the run can have no further effect
  * @returns {Promise<Outcome>}
@@ -34,20 +34,19 @@ export function leaveRun(nodes, heldRun, error, codeEnded) {
 
 /**
  * @param {Nodes} nodes
- * @param {HeldRun} heldRun if it comes from an older copy of this package, it can lack `awaitFunctions`
+ * @param {HeldRun} heldRun
  * @param {Promise<unknown>} codeEnded
  * @returns {Promise<Outcome>}
  */
 async function leaveCancelledRun(nodes, heldRun, codeEnded) {
-  // The run's end can start other work, such as a deferred child. In that case, this first waits until the functions
-  // of the run's steps have returned.
+  // If the run's end would start other work, such as the next run under a concurrency limit, let the code end first.
   await heldRun.awaitFunctions?.(codeEnded);
   await heldRun.release(0).catch(() => {}); // with 0 ms for a takeover, the cluster ends the run at once
   const run = await waitForEnd(nodes, heldRun);
   const { status, tail } = run;
   // The agent's own terminal event may have arrived before the cancel took effect.
   const hasEndedByItself = status === "completed" || status === "waiting" || status === "failed";
-  return timeoutIn(run) ?? { status: hasEndedByItself ? status : "cancelled", tail };
+  return outcomeIfTimedOut(run) ?? { status: hasEndedByItself ? status : "cancelled", tail };
 }
 
 /**
@@ -59,15 +58,11 @@ async function leaveCancelledRun(nodes, heldRun, codeEnded) {
 async function leaveEndedRun(nodes, heldRun, error) {
   const run = await waitForEnd(nodes, heldRun);
   const { status, tail } = run;
-  return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
+  return outcomeIfTimedOut(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
 }
 
 /**
- * Leaves a run to the next host.
- *
- * The exception is a `CallInDoubt`: a request of `run.call` was rejected, but an earlier attempt of it can still create
- * the child. Only the end of the run prevents that, so this tries to fail the run. That also keeps another host from
- * repeating the steps that are in progress.
+ * Leaves a run to the next host, unless that is unsafe.
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {unknown} error
@@ -75,6 +70,8 @@ async function leaveEndedRun(nodes, heldRun, error) {
  * @returns {Promise<Outcome>}
  */
 async function giveUpRun(nodes, heldRun, error, codeEnded) {
+  // A request for a child run was rejected, but an earlier attempt of it can still create the child. Only the end of
+  // the run prevents that, so try to fail it. That also keeps another host from repeating the steps in progress.
   if (error instanceof CallInDoubt) {
     await heldRun.awaitFunctionsBefore?.("failed", codeEnded);
     const end = serializeEvent({ type: "RUN_ERROR", message: error.message, code: error.code });
@@ -84,33 +81,23 @@ async function giveUpRun(nodes, heldRun, error, codeEnded) {
     );
     if (isStored) return { status: "failed", tail: await tailOf(nodes, heldRun), error };
   }
-  // The error code "released" means that this process has stopped the work on purpose, so it is not reported.
-  const isReleased = hasCode(error, "released");
-  const givingUp = heldRun.served && !isReleased ? abandon(heldRun, error) : heldRun.release();
+  const isDeliberate = hasCode(error, "released"); // this process has stopped the work, and nothing has failed
+  const hasFailedInServe = heldRun.served && !isDeliberate;
+  const givingUp = hasFailedInServe ? letLeaseExpire(heldRun, error) : heldRun.release();
   await givingUp.catch(() => {});
-  return { status: "released", tail: await tailOf(nodes, heldRun), ...(!isReleased && { error }) };
+  const tail = await tailOf(nodes, heldRun);
+  return isDeliberate ? { status: "released", tail } : { status: "released", tail, error };
 }
 
 /**
- * Returns the outcome of a run that has timed out. The cluster stops its host as for a cancel.
- * @param {Awaited<ReturnType<typeof waitForEnd>>} run
- * @returns {Outcome | undefined}
- */
-const timeoutIn = ({ error, tail }) =>
-  error?.code === "run_timeout"
-    ? { status: "failed", tail, error: new RunlogError(error.code, error.message) }
-    : undefined;
-
-/**
- * Gives up a run of `serve` (`heldRun.served`) after an error. If it were released, a host would claim it at once and
- * get the same error, endlessly. So this lets the lease expire, which the cluster counts as a takeover. No host can
- * continue a run whose replay has diverged, so such a run ends.
+ * If `serve` released a run after an error, a host would claim it at once and get the same error, endlessly. An expired
+ * lease counts as a takeover, and the cluster limits those.
  * @param {HeldRun} heldRun
  * @param {unknown} error
  */
-async function abandon(heldRun, error) {
-  // `over` ends the renewals of the lease.
-  heldRun.over = true;
+async function letLeaseExpire(heldRun, error) {
+  heldRun.over = true; // ends the renewals
+  // No host can continue a run whose replay has diverged, so end it.
   if (hasCode(error, "diverged"))
     await heldRun.appendLast([
       serializeEvent({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" }),
@@ -130,16 +117,6 @@ async function tailOf(nodes, heldRun) {
 }
 
 /**
- * Reads a run after the end of the work. It returns undefined if that fails.
- * @param {Nodes} nodes
- * @param {HeldRun} heldRun
- */
-const tryReadRun = (nodes, heldRun) =>
-  readRun(nodes, heldRun.runId, heldRun.lastRequest).catch((error) =>
-    error instanceof RunlogError ? undefined : Promise.reject(error),
-  );
-
-/**
  * Waits for the terminal event that the cluster writes, and returns the run. If that fails, it returns only the known
  * tail.
  * @param {Nodes} nodes
@@ -156,3 +133,23 @@ async function waitForEnd(nodes, heldRun) {
   }
   return heldRun;
 }
+
+/**
+ * The cluster stops the host of a run that has timed out as for a cancel. Only the run's error shows the difference.
+ * @param {Awaited<ReturnType<typeof waitForEnd>>} run
+ * @returns {Outcome | undefined}
+ */
+const outcomeIfTimedOut = ({ error, tail }) =>
+  error?.code === "run_timeout"
+    ? { status: "failed", tail, error: new RunlogError(error.code, error.message) }
+    : undefined;
+
+/**
+ * Reads a run after the end of the work. It returns undefined if that fails.
+ * @param {Nodes} nodes
+ * @param {HeldRun} heldRun
+ */
+const tryReadRun = (nodes, heldRun) =>
+  readRun(nodes, heldRun.runId, heldRun.lastRequest).catch((error) =>
+    error instanceof RunlogError ? undefined : Promise.reject(error),
+  );
