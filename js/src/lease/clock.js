@@ -1,10 +1,10 @@
-// The clock for the sleeps and timeouts of a run. A wait can begin on one host and end on another, and their clocks can
-// differ from each other and from the time of the log. This module converts between these times. In tests, it also
-// follows the cluster's test clock.
+// The clock for the sleeps and timeouts of a run. A wait can begin on one host and end on another, whose clock differs.
+// So each host measures its *skew*: how far the time of the log is ahead of its own.
 //
-// Three times occur here. The wall time is `Date.now()`, which somebody can set. "This clock" is the wall time without
-// such changes. The time of the log is the one that the cluster gives to events. It can jump forward (a "leap") after a
-// time without a leader.
+// Host A has a skew of 5 s, and stores a sleep until 12:01:00 with that skew. Host B takes over, and has a skew of 8 s.
+// So B's clock is 3 s behind A's, and B sleeps until 12:00:57.
+//
+// The time of the log can also jump forward: it *leaps* after a time without a leader, and a test can *skip* time.
 
 /**
  * @typedef {Object} Reading what the response to a claim says about time. An older node sends only `now`
@@ -12,8 +12,8 @@
  * @property {number} [clock] the time that a majority of the nodes has reached
  * @property {number} [leaps] how far `now` has moved while no leader measured it
  * @property {number} [skippedMs] how far tests have moved `now`. Only a temporary node sends it
- * @typedef {{ skew: number, leaps: number }} Stamp the field `clock` of a step record. It relates the record's `until`,
- *   which is a time of its host, to the time of the log
+ *
+ * @typedef {{ skew: number, leaps: number }} Stamp what a host stores beside the end of a wait, for the next host
  */
 
 /** A larger difference between the wall clock and the monotonic one means that somebody has set the wall clock. */
@@ -23,28 +23,25 @@ const toleranceInTestsMs = 2;
 /** Up to this, a difference between the clocks of two machines may only be the latency of a response. */
 const latencyMs = 2000;
 
-/**
- * The time of the waits of a run on this host, in milliseconds since 1970. Setting the host's clock does not move it.
- */
+/** Follows the wall clock (`Date.now()`) and the skips of tests, but does not move if somebody sets the wall clock. */
 export class Clock {
   /** The wall time at which the monotonic clock began. */
   #origin = Date.now() - performance.now();
   /** How far the log is ahead of this clock, at least. */
   #skew;
   /**
-   * How far the clocks of the nodes are ahead of this one.
+   * Undefined if the reading has no `clock`.
    * @type {number | undefined}
    */
-  #nodesAheadMs;
+  #nodesAheadAtReadingMs;
   /**
-   * How far tests had advanced the cluster's clock at the time of the reading.
+   * Undefined unless the cluster has a test clock.
    * @type {number | undefined}
    */
-  #skippedBefore;
-  /** How far tests have advanced this clock since then. */
-  #skipped = 0;
+  #skippedAtReadingMs;
+  #skippedSinceMs = 0;
   /**
-   * What goes into each record with `until`.
+   * Undefined without a claim, or with an older node.
    * @type {Stamp | undefined}
    */
   stamp;
@@ -54,17 +51,18 @@ export class Clock {
    * @param {number} [ageMs] how old the reading can be at most
    */
   constructor({ now, clock, leaps, skippedMs } = {}, ageMs = 0) {
-    this.#skippedBefore = skippedMs;
+    this.#skippedAtReadingMs = skippedMs;
     this.#skew = now === undefined ? 0 : now - Date.now();
-    if (clock !== undefined) this.#nodesAheadMs = clock - Date.now();
-    // The reading can be `ageMs` old, so the stamp has the largest possible skew, while `#skew` is the smallest. A wait
-    // that `fromRecord` converts with the two then ends rather late than early.
-    if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.max(ageMs, 0)), leaps };
+    if (clock !== undefined) this.#nodesAheadAtReadingMs = clock - Date.now();
+    // The log has moved on while the reading was on its way, so the true skew is between `#skew` and this. The writer
+    // of a wait uses the largest, and its reader the smallest, so that the wait ends rather late than early.
+    const largestSkew = this.#skew + Math.ceil(Math.max(ageMs, 0));
+    if (leaps !== undefined) this.stamp = { skew: largestSkew, leaps };
   }
 
   /** Whether a test can move the time of the cluster. */
   get canSkip() {
-    return this.#skippedBefore !== undefined;
+    return this.#skippedAtReadingMs !== undefined;
   }
 
   /**
@@ -72,7 +70,7 @@ export class Clock {
    * @param {number} skippedMs how far tests have advanced the cluster's clock in total
    */
   skipTo(skippedMs) {
-    this.#skipped = Math.max(this.#skipped, skippedMs - (this.#skippedBefore ?? 0));
+    this.#skippedSinceMs = Math.max(this.#skippedSinceMs, skippedMs - (this.#skippedAtReadingMs ?? 0));
   }
 
   now() {
@@ -84,11 +82,14 @@ export class Clock {
    * @param {number} time
    */
   fromWall(time) {
-    // How far somebody has set the wall clock back since this clock was created.
+    return time + this.#skippedSinceMs + this.#wallSetBackMs();
+  }
+
+  /** Returns how far somebody has set the wall clock back since this clock was created. */
+  #wallSetBackMs() {
     const setBackMs = this.#origin + performance.now() - Date.now();
     const tolerance = this.canSkip ? toleranceInTestsMs : toleranceMs;
-    const correction = Math.abs(setBackMs) > tolerance ? Math.floor(setBackMs) : 0;
-    return time + this.#skipped + correction;
+    return Math.abs(setBackMs) > tolerance ? Math.floor(setBackMs) : 0;
   }
 
   /**
@@ -116,25 +117,20 @@ export class Clock {
   }
 
   /**
-   * Converts the `until` that any host has stored to this clock.
-   *
-   * `shift` is the difference between this clock and that of the host that has stored the record. If this clock is 3 s
-   * behind, `shift` is -3 s, and is added to `until`. But `shift` is also -3 s if both clocks agree, and the time of
-   * the log has leaped 3 s since. Adding it would then end the wait too early. So a negative `shift` counts only as far
-   * as leaps do not explain it.
+   * Converts the end of a wait that any host has stored to this clock, as in the example at the top.
    * @param {number} until
    * @param {Stamp | undefined} stamp
    */
   fromRecord(until, stamp) {
-    // A host has no stamp without a claim, or with an older node. The time then cannot be converted.
     if (!stamp || !this.stamp) return until;
-    // How far this clock is ahead of the clock that has written the record, measured against the time of the log.
-    const shift = stamp.skew - this.#skew;
-    if (shift < 0) {
-      const leapsSince = Math.max(0, this.stamp.leaps - stamp.leaps);
-      return until + Math.min(0, shift + leapsSince);
+    const aheadOfWriterMs = stamp.skew - this.#skew; // -3 s in the example
+    if (aheadOfWriterMs < 0) {
+      // B would also have a skew of 8 s if its clock agreed with A's, and the log had leaped 3 s. Its sleep would then
+      // end too early. So count only the part that leaps do not explain.
+      const leapedSinceMs = Math.max(0, this.stamp.leaps - stamp.leaps);
+      return until + Math.min(0, aheadOfWriterMs + leapedSinceMs);
     }
-    return until + shift;
+    return until + aheadOfWriterMs;
   }
 
   /**
@@ -143,13 +139,16 @@ export class Clock {
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
-    // How far the nodes are ahead of the wall clock. If a node has not said so, only the test clock counts. `fromWall`
-    // only adds an amount, so it also works on a difference: it adds the skips of tests, and the changes of the wall
-    // clock since the reading.
-    const shiftMs = this.#nodesAheadMs === undefined ? this.#skipped : this.fromWall(this.#nodesAheadMs);
+    const shiftMs = this.#nodesAheadOfWallMs();
     const converted = new Date(Date.parse(expiresAt ?? "") + shiftMs);
     // A small shift may only be latency. A missing or invalid `expiresAt` is returned as it is.
-    const needsShift = shiftMs > latencyMs || this.#skipped > 0;
+    const needsShift = shiftMs > latencyMs || this.#skippedSinceMs > 0;
     return needsShift && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
+  }
+
+  /** Returns how far the nodes are ahead of the wall clock now. If no node has said so, only skips count. */
+  #nodesAheadOfWallMs() {
+    if (this.#nodesAheadAtReadingMs === undefined) return this.#skippedSinceMs;
+    return this.#nodesAheadAtReadingMs + this.#skippedSinceMs + this.#wallSetBackMs();
   }
 }

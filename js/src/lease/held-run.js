@@ -1,12 +1,10 @@
-// A held run is a run whose lease this process has. It is the host's handle on the run: its signal tells the agent when
-// to stop, and all writes and the release go through it. Other copies of this package use these objects, so their
-// properties keep their names.
+// A held run is a run whose lease this process has. It is the host's handle on the run, and has three phases:
 //
-// A *claim* is a host's request for ready runs. A *drain* is the graceful stop of a host. A *deferred* child is a run
-// that starts only when this run has ended.
+//   1. Work. The agent's events go through `append`, and each response confirms the lease.
+//   2. Stop. Somebody cancels the run, say. `stop` aborts `signal`, and the agent's requests end.
+//   3. Last requests. The host can still store a few events, and releases the lease. Then the held run is `over`.
 //
-// JavaScript cannot stop the function of a step, so it can still run after a cancel or a timeout. Work that waits for
-// the end of the run would then overlap with it. `awaitFunctions` and `awaitFunctionsBefore` delay the end for that.
+// Other copies of this package use these objects, so the public names must stay.
 import { readRun, runPath } from "../cluster/api-paths.js";
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
@@ -17,7 +15,7 @@ import { RunWriter } from "./run-writer.js";
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
- * @typedef {Object} Claim what a host knows about a run that a claim has assigned to it
+ * @typedef {Object} Claim what a host knows about a run that the cluster has assigned to its `serve`
  * @property {import("./concurrency-slots.js").Slot} seat the run's concurrency slot
  * @property {boolean} limited whether the run has a `limit`
  * @property {string} [callerRunId]
@@ -25,63 +23,68 @@ import { RunWriter } from "./run-writer.js";
  * @property {Clock} clock
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
+ *
  * @typedef {Object} Test the settings of a host that only checks the agent's code against the run
  * @property {number} earlierMs the most time that an earlier host has needed to call a step
  * @property {boolean} [onlyReads] the host stops before its first new work
+ *
  * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake what a released run waits for: a time, a
  *   message or children. The first of these makes it ready
  */
 
+/**
+ * A cluster can forget a run, and its id can then be used again. The epochs of such a new run must be higher than the
+ * old ones, so they begin at a multiple of this number.
+ */
+export const epochsPerCycle = 1e9;
 /** The time between two polls of a cancelled run that waits for the functions of its steps. */
 const cancelPollMs = 500;
 /** How long the end of a run waits for the functions of its steps. A cancel has the same default. */
 const endWithinMs = 10_000;
-/** The timeout of the requests that follow the end of the work, such as the release. */
+/** The timeout of the last requests. */
 const lastRequestMs = 5000;
 
-/** A run whose lease this process has. */
 export class HeldRun {
   #nodes;
   #writer;
-  #stop = sharedController();
-  /** Aborts the requests that follow the end of the work. */
-  #abandon = sharedController();
-  /** Aborts when the host stops waiting for the functions of steps: it releases the run, or they have returned. */
-  #mayEnd = new AbortController();
-  /** Makes renewal.js keep the lease after the work has stopped, because functions of steps still run. */
-  awaitsFunctions = false;
+  #work = sharedController();
+  #lastRequests = sharedController();
+  /** Aborts when the host no longer waits for the functions of steps. */
+  #functionWait = new AbortController();
   /** When the newest request was sent whose response has confirmed the lease. */
   #confirmedAt;
-  /**
-   * The append of the events of `onRelease`, which happens only once.
-   * @type {Promise<unknown> | undefined}
-   */
+  /** @type {Promise<unknown> | undefined} */
   #releaseAppend;
+
+  /** Whether this process has given the run up, or ended it. Its lease is then no longer renewed. */
+  over = false;
+  /** Whether the lease must be renewed although the work has stopped, because functions of steps still run. */
+  awaitsFunctions = false;
+
+  // The client that has the lease sets these.
+
+  /**
+   * What this process does with the run: nothing ("idle"), hold it as a lock ("claimed"), or write events ("written").
+   * @type {"idle" | "claimed" | "written"}
+   */
+  use = "idle";
+  /**
+   * The `Leases` of that client.
+   * @type {unknown}
+   */
+  keeper;
+  /** Whether several clients of this process have used the run. */
+  shared = false;
+  /** Whether the end of a serverless invocation has stopped the work. */
+  isCutOff = false;
+
+  // The code that executes the agent sets these.
+
   /**
    * What the run waits for after its release.
    * @type {Wake | undefined}
    */
   wake;
-  /**
-   * What this process does with the run:
-   *   - "idle": nothing.
-   *   - "claimed": the lease serves as a lock, as for TanStack AI, and the lock's owner may begin to write. Despite the
-   *     word, this has nothing to do with a claim.
-   *   - "written": it writes events.
-   * @type {"idle" | "claimed" | "written"}
-   */
-  use = "idle";
-  /**
-   * The `Leases` of the client that renews the lease.
-   * @type {unknown}
-   */
-  keeper;
-  /** Whether several clients of this process have used the run. leases.js sets it. */
-  shared = false;
-  /** Whether this process has given the run up, or ended it. Its lease is then no longer renewed. */
-  over = false;
-  /** Whether the end of a serverless invocation has stopped the work. The drain in js/index.js sets it. */
-  isCutOff = false;
   /**
    * Returns the events to store before the run is released.
    * @type {(() => string[]) | undefined}
@@ -124,7 +127,7 @@ export class HeldRun {
   constructor(nodes, appends, run) {
     this.#nodes = nodes;
     this.#writer = new RunWriter(this, nodes, appends, () => this.#confirmedAt);
-    /** The queue in which the text appends of all runs wait for their turn. See append-pacing.js. */
+    /** The queue in which the text appends of all runs wait for their turn. */
     this.pace = appends.pace;
     this.#confirmedAt = run.askedAt;
     this.runId = run.runId;
@@ -138,15 +141,14 @@ export class HeldRun {
     this.threadId = run.threadId;
     this.holder = run.holder;
     this.epoch = run.epoch;
-    /** How many leases the run has had, with this one. Each lease adds 1 to the epoch. See `epochsPerCycle`. */
+    /** How many leases the run has had, with this one. Each lease adds 1 to the epoch. */
     this.leases = run.epoch % epochsPerCycle;
     /** The number of events in the log. */
     this.tail = run.tail;
     this.leaseMs = run.leaseMs;
     this.takeoverMs = run.takeoverMs;
     /**
-     * Whether a claim has assigned the run. The cluster then counts its takeovers, and assigns it to a host again after
-     * a release.
+     * Whether the run comes from `serve`. The cluster then counts its takeovers, and assigns it again after a release.
      */
     this.served = run.claim !== undefined;
     this.claim = run.claim;
@@ -155,97 +157,7 @@ export class HeldRun {
     this.takenOver = run.tail > 0;
   }
 
-  /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
-  get signal() {
-    return this.#stop.signal;
-  }
-
-  /** The options of the requests that follow the end of the work. */
-  get lastRequest() {
-    return { signal: this.#abandon.signal, patienceMs: lastRequestMs, attemptMs: lastRequestMs, urgent: true };
-  }
-
-  /** Aborts the requests that follow the end of the work, because the time of a drain is over. */
-  abandon() {
-    this.#abandon.abort(new RunlogError("unreachable", "the cluster has not responded within the time of the drain"));
-  }
-
-  /** Whether an append is in progress. */
-  get writes() {
-    return this.#writer.isWriting;
-  }
-
-  /** Whether a response has confirmed the lease so recently that no other host can be expected to have the run. */
-  get isConfirmed() {
-    return performance.now() - this.#confirmedAt < this.leaseMs / 3;
-  }
-
-  /** @param {number} sentAt the time of a request whose response has confirmed the lease */
-  confirm(sentAt) {
-    this.#confirmedAt = Math.max(this.#confirmedAt, sentAt);
-  }
-
-  /** Whether the next events are compared with those of an earlier host. */
-  get replays() {
-    return this.#writer.isReplaying;
-  }
-
-  /**
-   * Stops the work on the run.
-   * @param {RunlogError} why
-   */
-  stop(why) {
-    this.#stop.abort(why);
-    // A host that releases the run no longer waits for the functions of its steps. See `awaitFunctions`.
-    if (hasCode(why, "released")) this.#mayEnd.abort(why);
-  }
-
-  /**
-   * After a cancel, waits for the functions of steps, and keeps the lease meanwhile. It does so only if the run's end
-   * would let other work begin (`cancelWaits`), such as a deferred child or the next run under a concurrency limit.
-   *
-   * The wait also ends if this host releases the run, or the cluster ends it because the time of the cancel is over. A
-   * host that cannot reach the cluster keeps waiting.
-   * @param {Promise<unknown>} returned settles when the functions have returned
-   */
-  async awaitFunctions(returned) {
-    const { signal } = this.#mayEnd;
-    const end = () => this.#mayEnd.abort();
-    const endWouldStartWork = () =>
-      readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
-        (run) => run.cancelWaits,
-        () => false,
-      );
-    returned.then(end, end);
-    this.awaitsFunctions = true;
-    await this.#appendReleaseEvents(); // the cluster may end the run before this host does
-    while (!signal.aborted && (await endWouldStartWork())) await pause(cancelPollMs, signal);
-  }
-
-  /**
-   * Before the run ends with a status, waits for the functions of steps that still run, as after a timeout. It does so
-   * only if that end would start a deferred child, and at most for `endWithinMs`.
-   * @param {string} status of that end
-   * @param {Promise<unknown>} returned settles when the functions have returned
-   */
-  async awaitFunctionsBefore(status, returned) {
-    const stopReading = new AbortController();
-    const init = { signal: stopReading.signal, patienceMs: Infinity, urgent: true };
-    // `endWaits` lists the statuses for which a deferred child would start. So `waited` resolves at once if no child
-    // waits for this status, and otherwise with `returned`.
-    const waited = readRun(this.#nodes, this.runId, init).then((run) => run.endWaits?.includes(status) && returned);
-    // If the work has stopped already, the run's signal would end the wait at once. Then only `#mayEnd` ends it early,
-    // and `awaitsFunctions` keeps the lease renewed.
-    this.awaitsFunctions = this.signal.aborted;
-    const signal = this.awaitsFunctions ? this.#mayEnd.signal : this.signal;
-    await settlesWithin(unlessAborted(Promise.race([returned, waited]), signal), endWithinMs);
-    stopReading.abort();
-  }
-
-  /** Starts a replay: the next events repeat the run from its first event on, and are compared with the log. */
-  replay() {
-    this.#writer.beginReplay();
-  }
+  // Phase 1: work.
 
   /**
    * Resolves when the events are in the log, or are known to be there from an earlier host. `exact` is false if
@@ -265,50 +177,27 @@ export class HeldRun {
     return this.#writer.appendWhole(events);
   }
 
+  /** Whether an append is in progress. */
+  get writes() {
+    return this.#writer.isWriting;
+  }
+
+  /**
+   * Starts a replay of events: the next ones repeat the run from its start, and only those that the log lacks are
+   * written.
+   */
+  replay() {
+    this.#writer.beginReplay();
+  }
+
+  /** Whether the next events are compared with those of an earlier host. */
+  get replays() {
+    return this.#writer.isReplaying;
+  }
+
   /** Ends a replay, if there is one. It resolves when all events are in the log. */
   flush() {
     return this.#writer.flush();
-  }
-
-  /**
-   * Releases the lease. With a takeover window of 0, the cluster ends the run at once.
-   * @param {number} [takeoverMs]
-   * @returns {Promise<void>}
-   */
-  async release(takeoverMs = this.takeoverMs) {
-    this.over = true;
-    const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
-    // The run waits for a time, a message or children. The cluster stores that, and makes the run ready when it comes.
-    if (this.wake) {
-      // If this request fails, the lease expires, and the cluster counts a takeover. So it is retried for longer.
-      const patienceMs = Math.max(this.leaseMs, lastRequestMs);
-      await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs });
-      return;
-    }
-    await this.#appendReleaseEvents();
-    await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
-  }
-
-  /** Appends the events of `onRelease`, once. It ignores a failure, because the release matters more. */
-  #appendReleaseEvents() {
-    this.#releaseAppend ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {});
-    return this.#releaseAppend;
-  }
-
-  /**
-   * Releases the run for the other hosts, because this one cannot continue it. It reports false if the cluster is too
-   * old for that.
-   * @param {string} message of the run's error, if no host can continue it
-   */
-  async giveBack(message) {
-    // Set `over` in advance, which stops the renewals. Otherwise one could find the lease lost, and abort this request.
-    // If the cluster is too old, the host keeps the run, so `over` becomes false again.
-    this.over = true;
-    this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
-      () => true,
-      fallback(false, "upgrade_pending"),
-    );
-    return this.over;
   }
 
   /**
@@ -341,6 +230,62 @@ export class HeldRun {
     }
   }
 
+  /** Whether a response has confirmed the lease so recently that no other host can be expected to have the run. */
+  get isConfirmed() {
+    return performance.now() - this.#confirmedAt < this.leaseMs / 3;
+  }
+
+  /** @param {number} sentAt the time of a request whose response has confirmed the lease */
+  confirm(sentAt) {
+    this.#confirmedAt = Math.max(this.#confirmedAt, sentAt);
+  }
+
+  /**
+   * Releases the run for the other hosts, because this one cannot continue it. It reports false if the cluster is too
+   * old for that.
+   * @param {string} message of the run's error, if no host can continue it
+   */
+  async giveBack(message) {
+    // Stop the renewals first. One could find the lease lost, and abort this request.
+    this.over = true;
+    const isGivenBack = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
+      () => true,
+      fallback(false, "upgrade_pending"),
+    );
+    this.over = isGivenBack; // with a cluster that is too old, the host keeps the run
+    return isGivenBack;
+  }
+
+  // Phase 2: stop.
+
+  /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
+  get signal() {
+    return this.#work.signal;
+  }
+
+  /**
+   * Stops the work on the run.
+   * @param {RunlogError} why
+   */
+  stop(why) {
+    this.#work.abort(why);
+    if (hasCode(why, "released")) this.#functionWait.abort(why);
+  }
+
+  // Phase 3: last requests.
+
+  /** The options of a last request. */
+  get lastRequest() {
+    return { signal: this.#lastRequests.signal, patienceMs: lastRequestMs, attemptMs: lastRequestMs, urgent: true };
+  }
+
+  /** Aborts the last requests, because the time of a drain is over. */
+  abandon() {
+    this.#lastRequests.abort(
+      new RunlogError("unreachable", "the cluster has not responded within the time of the drain"),
+    );
+  }
+
   /**
    * Stores events after the work has stopped. It can be called only once.
    * @param {string[]} events
@@ -348,10 +293,72 @@ export class HeldRun {
   appendLast(events) {
     return this.#writer.appendLast(events);
   }
-}
 
-/**
- * A cluster can forget a run, and its id can then be used again. The epochs of such a new run must be higher than the
- * old ones, so they begin at a multiple of this number.
- */
-export const epochsPerCycle = 1e9;
+  /**
+   * Releases the lease. With a takeover window of 0, the cluster ends the run at once.
+   * @param {number} [takeoverMs]
+   * @returns {Promise<void>}
+   */
+  async release(takeoverMs = this.takeoverMs) {
+    this.over = true;
+    const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
+    // The run waits for a time, a message or children. The cluster stores that, and makes the run ready when it comes.
+    if (this.wake) {
+      // If this request fails, the lease expires, and the cluster counts a takeover. So it is retried for longer.
+      const patienceMs = Math.max(this.leaseMs, lastRequestMs);
+      await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs });
+      return;
+    }
+    await this.#appendReleaseEvents();
+    await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
+  }
+
+  /** Appends the events of `onRelease`, once. It ignores a failure, because the release matters more. */
+  #appendReleaseEvents() {
+    this.#releaseAppend ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {});
+    return this.#releaseAppend;
+  }
+
+  // JavaScript cannot stop the function of a step, so it can still run after a cancel or a timeout. The end of the run
+  // can start other work, such as a child that was deferred until then, or the next run under a concurrency limit. That
+  // work would overlap with the function, so these two methods delay the end.
+
+  /**
+   * After a cancel, waits while the run's end would start other work. The wait ends early if this host releases the
+   * run, or the cluster ends it because the time of the cancel is over. A host without a connection keeps waiting.
+   * @param {Promise<unknown>} returned settles when the functions have returned
+   */
+  async awaitFunctions(returned) {
+    const { signal } = this.#functionWait;
+    const endWait = () => this.#functionWait.abort();
+    const endWouldStartWork = () =>
+      readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
+        (run) => run.cancelWaits,
+        () => false,
+      );
+    returned.then(endWait, endWait);
+    this.awaitsFunctions = true;
+    await this.#appendReleaseEvents(); // the cluster may end the run before this host does
+    while (!signal.aborted && (await endWouldStartWork())) await pause(cancelPollMs, signal);
+  }
+
+  /**
+   * Before this host ends the run with a status, waits if that would start a deferred child, at most for `endWithinMs`.
+   * @param {string} status
+   * @param {Promise<unknown>} returned settles when the functions have returned
+   */
+  async awaitFunctionsBefore(status, returned) {
+    const stopReading = new AbortController();
+    const init = { signal: stopReading.signal, patienceMs: Infinity, urgent: true };
+    const mayEnd = readRun(this.#nodes, this.runId, init).then((run) => {
+      const startsChild = run.endWaits?.includes(status);
+      return startsChild ? returned : undefined;
+    });
+    const hasStopped = this.signal.aborted;
+    this.awaitsFunctions = hasStopped;
+    // A stop ends the wait. If the work has stopped already, only a release does.
+    const signal = hasStopped ? this.#functionWait.signal : this.signal;
+    await settlesWithin(unlessAborted(Promise.race([returned, mayEnd]), signal), endWithinMs);
+    stopReading.abort();
+  }
+}

@@ -1,8 +1,9 @@
-// Appends the events of a held run in order and exactly once, even if responses get lost. Each append has a producer
-// number, with which a node recognizes a duplicate.
+// Appends the events of a held run in order and exactly once. It advances the run's `tail`, and stops the run's work if
+// it cannot write any more. Appends are numbered: if the response to number 7 gets lost, 7 is sent again, and the node
+// recognizes the duplicate.
 //
-// After a takeover, an agent can emit its events again from the start. In such a replay, an `Alignment` compares them
-// with the log, and only those that the log lacks are written.
+// After a takeover, an agent can emit its events again from the start. In such a *replay*, an `Alignment` compares them
+// with the log. If the log has "Take a", and the agent emits "Take a coat.", only " coat." is written.
 import { headersOf } from "../cluster/append-batching.js";
 import { blockedMs } from "../cluster/proxy-rejection-detection.js";
 import { runPath } from "../cluster/api-paths.js";
@@ -15,12 +16,12 @@ import { isRefusedEvent, cancelledError } from "./held-run-errors.js";
 
 /** Each epoch has one writer, so all hosts can use the same producer name. */
 const producer = "runlog-js";
-/** Writes the events of one held run. It advances the run's `tail`, and stops the run's work if a write is rejected. */
+
 export class RunWriter {
   #run;
   #nodes;
   #appends;
-  #confirmedAt;
+  #leaseConfirmedAt;
   /**
    * Settles after the last queued write.
    * @type {Promise<unknown>}
@@ -28,7 +29,7 @@ export class RunWriter {
   #lastWrite = Promise.resolve();
   /** The number of writes that wait or are in progress. */
   #pendingWrites = 0;
-  /** The producer number of the next append. */
+  /** The number of the next append. */
   #sequence = 0;
   /**
    * Set during a replay of events, while they are compared with the log.
@@ -40,14 +41,13 @@ export class RunWriter {
    * @param {HeldRun} run
    * @param {Nodes} nodes
    * @param {import("../cluster/append-batching.js").AppendBatcher} appends
-   * @param {() => number} confirmedAt returns the last time at which this host surely had the lease: when it sent the
-   *   newest request that the cluster has accepted
+   * @param {() => number} leaseConfirmedAt returns the last time at which this host surely had the lease
    */
-  constructor(run, nodes, appends, confirmedAt) {
+  constructor(run, nodes, appends, leaseConfirmedAt) {
     this.#run = run;
     this.#nodes = nodes;
     this.#appends = appends;
-    this.#confirmedAt = confirmedAt;
+    this.#leaseConfirmedAt = leaseConfirmedAt;
   }
 
   get isWriting() {
@@ -63,8 +63,8 @@ export class RunWriter {
   }
 
   /**
-   * Writes those events that the log lacks. If `exact` is true, the events end just before the offset `tail`. During a
-   * replay it is false, because the log can have them already, and can divide their texts differently.
+   * Writes those events that the log lacks. `exact` says that they end just before the offset `tail`. That is unknown
+   * in a replay, because the log can divide their texts differently.
    * @param {string[]} events
    * @returns {Promise<{ tail: number, exact: boolean }>}
    */
@@ -134,8 +134,7 @@ export class RunWriter {
       await this.#sendInBatches(events);
       return { tail: this.#run.tail, exact: true };
     }
-    // During a replay, the alignment compares each event with the log. Only what the log lacks (`missing`) is written.
-    const before = this.#run.tail;
+    const tailBefore = this.#run.tail;
     try {
       for (const event of events) {
         this.#run.signal.throwIfAborted();
@@ -147,8 +146,9 @@ export class RunWriter {
     }
     await this.#sendInBatches(alignment.missing());
     if (alignment.done) this.#alignment = undefined;
-    // If nothing was written, report how far the replay has come in the log.
-    return { tail: this.#run.tail > before ? this.#run.tail : alignment.covered, exact: false };
+    const hasWritten = this.#run.tail > tailBefore;
+    // `covered` is how far the comparison has come in the log.
+    return { tail: hasWritten ? this.#run.tail : alignment.covered, exact: false };
   }
 
   /**
@@ -157,7 +157,7 @@ export class RunWriter {
    * @returns {Promise<any[]>}
    */
   async #read(from) {
-    // A run that a claim has assigned (`served`) retries forever, as in `#send`.
+    // A run of `serve` retries forever, as for an append.
     const init = { signal: this.#run.signal, patienceMs: this.#run.served ? Infinity : undefined, urgent: true };
     const { events } = await this.#nodes.json(
       runPath(this.#run.runId, `/events?from=${from}&minOffset=${from + 1}`),
@@ -191,16 +191,7 @@ export class RunWriter {
     if (this.#run.over) throw new RunlogError("released", `this process has given up run ${this.#run.runId}`);
     const { runId, epoch, signal } = this.#run;
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
-    // `patienceMs` is how long the append is retried. A lease does not expire during an outage of the cluster, so this
-    // host may still have the run afterwards. A run that a claim has assigned (`served`) therefore retries forever. A
-    // run that the client's method `record` writes has a timeout, because the caller of that method waits.
-    const patienceMs = this.#run.served ? Infinity : this.#run.leaseMs + this.#run.takeoverMs + 10_000;
     const sentAt = performance.now();
-    // A firewall can block this append while the renewals of the lease get through. The client detects that only after
-    // `blockedMs`, which can be longer than `patienceMs`. So the retries are extended by the time for which renewals
-    // have succeeded since `sentAt`, up to a limit. Giving up earlier would not help: another host would only repeat
-    // the step.
-    const extraMs = () => Math.min(Math.max(this.#confirmedAt() - sentAt, 0), 2 * blockedMs);
     const advance = (/** @type {number} */ tail) => {
       this.#sequence++;
       this.#run.tail = tail;
@@ -208,8 +199,7 @@ export class RunWriter {
     try {
       const response = await this.#appends.send(head, `[${batch.join(",")}]`, {
         signal,
-        patienceMs,
-        extraMs,
+        ...this.#retryLimits(sentAt),
         // If a proxy rejects the append, a small placeholder event (a fence) can be stored with its number instead.
         onFence: advance,
       });
@@ -220,5 +210,23 @@ export class RunWriter {
       if (error instanceof RunlogError && !isRefusedEvent(error)) this.#run.stop(error);
       throw error;
     }
+  }
+
+  /**
+   * Returns how long an append is retried: for `patienceMs`, and then for `extraMs()`.
+   * @param {number} sentAt
+   */
+  #retryLimits(sentAt) {
+    const { served, leaseMs, takeoverMs } = this.#run;
+    // A lease does not expire during an outage of the cluster, so a run of `serve` can retry forever. For any other
+    // run, the program waits for the result, and so needs a timeout.
+    const patienceMs = served ? Infinity : leaseMs + takeoverMs + 10_000;
+    // A firewall can block this append while renewals get through. It takes `blockedMs` to detect that, which can be
+    // longer than `patienceMs`. Giving up earlier would not help: another host would only repeat the step.
+    const extraMs = () => {
+      const renewedForMs = Math.max(this.#leaseConfirmedAt() - sentAt, 0);
+      return Math.min(renewedForMs, 2 * blockedMs);
+    };
+    return { patienceMs, extraMs };
   }
 }
