@@ -1,22 +1,17 @@
-// The durable fetch is a `fetch` that a program gives to the library of a model provider. It turns each request to a
-// model into a step of the current run, so a new host gets the stored reply. All other requests pass through.
+// The durable fetch is a `fetch` that a program gives to the library of a model provider:
 //
-// This file decides which requests become steps. model-call.js performs the step. A misuse is reported as an HTTP 400
-// response, because libraries take an exception for a network error, and retry.
+//   new OpenAI({ fetch: fetchFor(run) })    belongs to this run
+//   new OpenAI({ fetch: durableFetch })     takes the run of each request from the async context
 //
-// Terms:
-//   - A *scope* is the agent, or the function of one step. Only the scope of a step has an `outer` one.
-//   - A *mark* identifies a run and a scope in the async context. From it, a request learns its run.
-//   - The library p-queue starts a job in the async context of the previous job, which can belong to another run.
-//     `patchQueues` corrects that. A fetch from `fetchFor` knows its run, and does not need it.
-import { flagOf, optionError } from "../options/value-checks.js";
-import { checkOptions } from "../options/option-checks.js";
+// A request to a model becomes a step of that run, so a new host gets the stored reply. Other requests pass through.
+// This file decides which is which. It reports a misuse as an HTTP 400 response, because libraries take an exception
+// for a network error, and retry.
 import { turn } from "../platform/timers.js";
 import { followsAwait, isBound } from "../runtime/async-context.js";
 import { beforeAgents } from "../runtime/running-agent-registry.js";
-import { stepOptionsOf } from "../steps/argument-checks.js";
 import { warnOnce } from "../warnings.js";
 import { isPlainPoll, isUnfinished, readRetrieval } from "./background-responses.js";
+import { readOptions } from "./durable-fetch-options.js";
 import { bindToMarks, callerOf, endedText, marksOf, warnIfUnbound } from "./run-binding.js";
 import { usageErrorResponse, runEndedResponse } from "./failure-reporting.js";
 import { ModelCall } from "./model-call.js";
@@ -26,7 +21,8 @@ import { withoutStaleThinking } from "./stale-thinking.js";
 import { fetchUseOf } from "./unused-fetch-warning.js";
 /** @import { Caller } from "./run-binding.js" */
 
-const defaultRetry = { attempts: 5, delayMs: 500 };
+const unsupportedFormatText =
+  "the durable fetch cannot store this API of Bedrock, so a new host would get another reply. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream";
 
 /**
  * A flag in the `init` of a request that a durable fetch has handled. If a program makes a durable fetch the global
@@ -40,16 +36,16 @@ const originalFetch = globalThis.fetch;
  * @type {typeof import("../../models.js").fetchFor}
  */
 export function fetchFor(owner, options) {
-  const marks = marksOf("the first argument of fetchFor", owner);
+  const marks = marksOf("the first argument of fetchFor", owner); // what identifies `owner` in an async context
   const durable = bindToMarks(marks, buildFetch("fetchFor", options));
-  // A mark refers to the run's steps weakly, so they can be gone.
-  const steps = marks[0]?.run.steps.deref();
+  const steps = marks[0]?.run.steps.deref(); // a run that has ended can be gone
   if (steps) fetchUseOf(steps); // from now on, the run warns if it ends without a model request
   return durable;
 }
 
 /**
- * Returns a durable fetch that takes its run from the async context.
+ * Returns a durable fetch that takes its run from the async context. The library p-queue starts a job in the context of
+ * the previous job, which can belong to another run, so it is patched.
  * @type {typeof import("../../models.js").createDurableFetch}
  */
 export function createDurableFetch(options) {
@@ -64,35 +60,39 @@ export function createDurableFetch(options) {
  */
 function buildFetch(functionName, options) {
   const { customFetch, settings } = readOptions(functionName, options);
+  const usesAsyncContext = functionName !== "fetchFor";
   return async (input, given) => {
     if (given && alreadyHandled in given) return (customFetch ?? originalFetch)(input, given);
     const send = (/** @type {RequestInit | undefined} */ init) =>
       (customFetch ?? fetch)(input, /** @type {RequestInit} */ ({ ...init, [alreadyHandled]: true }));
     warnIfNoAsyncContext();
 
-    // Outside a running agent, nothing can be stored.
+    // 1. Find the run. Outside runs, nothing can be stored.
     const caller = callerOf();
     if (caller === "ended") return respondAfterEnd(input, given, send);
-    if (addressOf(input).format) checkUse(caller);
+    const isModelUrl = addressOf(input).format !== undefined;
+    if (isModelUrl) checkUse(caller);
     if (!caller || isInAdapterStep(caller)) return send(given);
-
-    // Only a request in a known format, or a poll for a background response of OpenAI, can become a step.
     const { steps, scope } = caller;
-    const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
-    // `isUnread`: a model request in a format that runlog cannot read. It may pass only inside a step of the program,
-    // because that step stores the outcome.
-    if (isUnread && !scope.outer)
-      return usageErrorResponse(
-        "the durable fetch cannot store this API of Bedrock, so a new host would get another reply. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream",
-      );
-    if (isUnread) fetchUseOf(steps).hasRequest = true;
+
+    // 2. Read the request. It counts if it goes to a model, or polls for a reply that OpenAI produces in the
+    // background.
+    const read = await readRequest(input, given);
+    const { init, isUnread: hasUnsupportedFormat } = read;
+    const request = read.request ?? readRetrieval(steps, input, given);
+    if (hasUnsupportedFormat) {
+      const isInStep = Boolean(scope.outer); // that step then stores the outcome
+      if (!isInStep) return usageErrorResponse(unsupportedFormatText);
+      fetchUseOf(steps).hasRequest = true;
+    }
     if (!request) return send(init);
 
-    // The agent can have imported p-queue since it began, so patch again, if the option `globalHooks` allows patches.
-    if (steps.globalHooks && functionName !== "fetchFor") patchQueues();
-    // The agent and its steps have ended by themselves, and this request comes too late, for example from a queue.
-    if (steps.isClosed && !scope.isStopped) return runEndedResponse(scope);
-    // A poll for a background response is stored only when that response has finished.
+    // 3. Make it a step.
+    // The agent can have imported p-queue since it began. The option `globalHooks` allows the patch.
+    if (steps.globalHooks && usesAsyncContext) patchQueues();
+    const runHasFinished = steps.isClosed && !scope.isStopped; // it has ended by itself, and was not aborted
+    if (runHasFinished) return runEndedResponse(scope);
+    // Inside a step, a poll is stored only if it finds the finished reply.
     if (isPlainPoll(scope, request)) {
       const response = await send(init);
       if (!response.ok || isUnfinished(request, await response.clone().json())) return response;
@@ -108,33 +108,6 @@ function buildFetch(functionName, options) {
   };
 }
 
-/**
- * @param {"fetchFor" | "createDurableFetch"} functionName
- * @param {import("../../models.js").DurableFetchOptions} [options]
- */
-function readOptions(functionName, options) {
-  const {
-    fetch: customFetch,
-    retry,
-    timeoutMs: limit,
-    silent,
-    storeInstructions,
-  } = checkOptions(functionName, options);
-  if (customFetch !== undefined && typeof customFetch !== "function")
-    throw optionError("fetch", "a function", customFetch);
-  if (/** @type {any} */ (retry)?.when !== undefined)
-    throw new TypeError(`runlog: the retry of ${functionName} takes only attempts and delayMs`);
-  const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
-  const flags = {
-    silent: flagOf("silent", silent) ?? false,
-    storeInstructions: flagOf("storeInstructions", storeInstructions),
-  };
-  const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, ...flags };
-  // `checked.retry` can have the default delay of steps, which must not replace that of model requests.
-  if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
-  return { customFetch, settings };
-}
-
 function warnIfNoAsyncContext() {
   if (followsAwait || isBound()) return;
   warnOnce(
@@ -143,8 +116,8 @@ function warnIfNoAsyncContext() {
 }
 
 /**
- * Serves a call of `fetch` whose run or step is over. A model request gets an error, after the pending promise
- * callbacks have run (`turn`). Any other request passes.
+ * Serves a call of `fetch` whose run or step is over. A model request gets an error, in a later turn of the
+ * event loop. Any other request passes.
  * @param {unknown} input
  * @param {RequestInit | undefined} given
  * @param {(init: RequestInit | undefined) => Promise<Response>} send

@@ -1,23 +1,23 @@
-// A run can end before the tool of a tool call has run, usually to get a person's approval. A later run then invokes
-// the durable tool. This file finds the call of the earlier run to which that invocation belongs, and throws if the
-// call lacks its approval. A `Match` of undefined says that the invocation gets no call: either none fits, or `assign`
-// has declined the one that fits.
+// Finds the tool call of an earlier run that an invocation of a durable tool serves, and enforces its approval.
 //
-// A *call* is the model's request for a tool, as the conversation has it. An *invocation* is the program's execution of
-// the tool's function. An invocation that matches no call runs as a *standalone step*, outside the conversation.
+// In run 1, the model *calls* `refund({ order: 7 })` with the id c1, and the run ends to get an approval. In run 2, the
+// program *invokes* the tool's function with `{ order: 7 }`:
 //
-// A scope is the agent, or the function of one step. `steps.toolPlaces` maps the id of each tool call whose tool has
-// begun in this run to the `prefix` of the scope that runs it.
+//   - If run 2 brings the approval, the invocation is matched with c1, which gets its result.
+//   - If c1 is still pending, or was denied, the invocation throws `not_approved`.
+//   - An invocation with `{ order: 8 }` gets no match (undefined). It then runs as a *standalone step*, outside the
+//     conversation.
 import { asSent, shortIdOf } from "../conversation/tool-call-ids.js";
 import { approves, denies } from "../conversation/interrupts-and-decisions.js";
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 import { warnOnce } from "../warnings.js";
-import { earlierCallsOf, undecidedInterruptAbout } from "./earlier-tool-calls.js";
+import { earlierCallsOf } from "./earlier-tool-calls.js";
 import { expectedCallsOf } from "./expected-tool-calls.js";
 import { failRun } from "./failure-reporting.js";
 import { isInTool } from "./run-binding.js";
 import { closestCalls, hasAllValuesOf, hasValues, parseArguments } from "./tool-argument-similarity.js";
+import { undecidedInterruptAbout } from "./tool-call-interrupt-states.js";
 import { isRecorded, notApprovedError } from "./tool-call-matching.js";
 /** @import { EarlierCall } from "./earlier-tool-calls.js" */
 /** @import { Caller } from "./run-binding.js" */
@@ -32,8 +32,7 @@ import { isRecorded, notApprovedError } from "./tool-call-matching.js";
  */
 export async function matchEarlierById(caller, sentId, invocation) {
   const calls = await openCallsFor(caller);
-  // The two ids of a call can differ: the log shortens a very long id (`shortIdOf`), and the transcript adds a suffix
-  // to a reused one, which `asSent` removes.
+  // The log shortens a very long id, and the transcript adds a suffix to a reused one, which `asSent` removes.
   const id = (await shortIdOf(sentId)) ?? sentId;
   const call = calls.find((open) => open.id === id || asSent(open.id) === id);
   if (!call) {
@@ -63,7 +62,7 @@ export async function matchEarlierByArguments(caller, invocation) {
   const [call, ...equallyGood] = likeliestCalls(callsOfTool, invocation.args);
   if (!call) return undefined;
   // If the tool of only some of these calls has begun, a wrong guess could run that tool twice.
-  if (equallyGood.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
+  if (equallyGood.some((other) => other.begunInEarlierRun !== call.begunInEarlierRun)) {
     throw failRun(
       caller.scope,
       "ambiguous_call",
@@ -83,16 +82,18 @@ const openCallsFor = async ({ steps, scope }) =>
   isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
- * Reports whether a call is still free for an invocation. All three conditions must hold:
- * - No other scope runs its tool (`toolPlaces`).
- * - No invocation in this scope was matched with it (`expectedCallsOf`).
- * - On this host, this scope has called no step `tool:ID` for it (`countOf`).
+ * Reports whether a call is still free for an invocation.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
 function isUnmatched({ steps, scope }, { id }) {
+  // `toolPlaces` has the calls whose tool has begun in this run, each with the prefix of the scope that runs it.
   const runsInOtherScope = (steps.toolPlaces.get(id) ?? scope.prefix) !== scope.prefix;
-  return !runsInOtherScope && !expectedCallsOf(scope).hasBegun(id) && scope.countOf(`tool:${id}`) === 0;
+  if (runsInOtherScope) return false;
+  const wasMatchedInThisScope = expectedCallsOf(scope).hasBegun(id);
+  if (wasMatchedInThisScope) return false;
+  const hasCalledItsStep = scope.countOf(`tool:${id}`) > 0;
+  return !hasCalledItsStep;
 }
 
 /**
@@ -122,18 +123,18 @@ function likeliestCalls(calls, args) {
 const isApproved = ({ interruptState }) => interruptState === "approved";
 
 /**
- * A call without an interrupt counts only if its tool has begun, or if it `isDue`: it is in the last reply, or this
- * run resumes an interrupt.
+ * A call without an interrupt counts only if this run is expected to run it, or to finish it.
  * @param {EarlierCall} call
  */
-const needsNoApproval = ({ interruptState, isDue, hasBegun }) => !interruptState && (isDue || hasBegun);
+const needsNoApproval = ({ interruptState, isDue, begunInEarlierRun }) =>
+  !interruptState && (isDue || begunInEarlierRun);
 
 /**
- * A call lacks its approval if it has an interrupt, unless another run has resumed that ("closed"). This is also true
- * for an approved call, but `likeliestCalls` then chooses the group of approved calls first.
+ * A call whose interrupt another run has resumed ("closed") does not count.
  * @param {EarlierCall} call
  */
-const lacksApproval = ({ interruptState }) => Boolean(interruptState) && interruptState !== "closed";
+const lacksApproval = ({ interruptState }) =>
+  interruptState !== undefined && interruptState !== "approved" && interruptState !== "closed";
 
 /**
  * A call without arguments fits every invocation. So it counts only for an invocation without arguments.
@@ -143,11 +144,7 @@ const lacksApproval = ({ interruptState }) => Boolean(interruptState) && interru
 const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(parseArguments(args) ?? {});
 
 /**
- * Assigns a call to an invocation. It throws if the call lacks its approval, because the run that gets the approval
- * would run the tool a second time.
- *
- * If the call's tool has never begun, it declines (returns undefined) in either of two cases: the invocation is
- * recorded as a standalone step already, or the match is ambiguous.
+ * Assigns a call to an invocation, or returns undefined if the invocation should be a standalone step.
  * @param {Caller} caller
  * @param {EarlierCall} call
  * @param {Invocation} invocation
@@ -156,16 +153,16 @@ const isSpecificEnough = (call, args) => hasValues(call.args) || !hasValues(pars
  */
 function assign(caller, call, invocation, { isAmbiguous }) {
   const { steps, scope } = caller;
-  // A call without an interrupt needs no approval, so it counts as approved.
-  // `hasBegun` is about earlier runs, and `toolPlaces` about this one. `payloads` are this run's decisions on the call.
-  const { id, hasBegun, payloads, interruptState = "approved" } = call;
-  const isFirstStart = !hasBegun && !steps.toolPlaces.has(id);
+  const { id, begunInEarlierRun, payloads, interruptState } = call;
+  const begunInThisRun = steps.toolPlaces.has(id);
+  const isFirstStart = !begunInEarlierRun && !begunInThisRun;
   if (isFirstStart && ranAsStandaloneStep(caller, invocation)) return undefined;
-  if (!hasBegun && interruptState !== "approved") throw notApprovedError(id, interruptState);
-  if (isFirstStart) {
-    if (isAmbiguous) return undefined; // no call must get a wrong result
-    warnUnlessClearApproval(payloads);
-  }
+  // Without this error, the run that gets the approval would run the tool a second time.
+  const isUnapproved = interruptState !== undefined && interruptState !== "approved";
+  if (isUnapproved && !begunInEarlierRun) throw notApprovedError(id, interruptState);
+  if (isFirstStart && isAmbiguous) return undefined; // no call must get a wrong result
+  if (isFirstStart) warnUnlessClearApproval(payloads);
+
   steps.toolPlaces.set(id, scope.prefix);
   expectedCallsOf(scope).markBegun(call);
   return { callId: id, isDenied: payloads.some(denies) };
@@ -173,7 +170,7 @@ function assign(caller, call, invocation, { isAmbiguous }) {
 
 /**
  * Reports whether an invocation is recorded as a standalone step, in this run or an earlier one. An older version of
- * this package (commit 55acc7f4) has stored it so. It must stay one, so that the step keeps its idempotency key.
+ * this package has stored it so. It must stay one, so that the step keeps its idempotency key.
  * @param {Caller} caller
  * @param {Invocation} invocation
  */

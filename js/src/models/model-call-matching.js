@@ -1,25 +1,22 @@
 // A host that takes a run over makes its model calls again, and each must get its stored reply. The name of the step
-// decides that (see step-names.js). This file chooses the name for each request:
+// decides that, and it is made of the request's digests. This file chooses the name, also for a request that has
+// changed.
 //
-//   - A new request, or one that equals a recorded call, gets its own name.
-//   - A request that has changed, for example by a deploy, gets the name of the recorded call that it fits best.
-//   - An ambiguous request is sent anew if nothing has used the recorded reply. If something has, the run fails with
-//     `steps_diverged`, so that no call gets a wrong reply.
+// Host A has sent the system prompt "Time: 10:00. Shop 7." and a user message. The *fit* of host B's request is:
 //
-// Each scope (the agent, or the function of one step) matches its own calls. Here a request is given by its digests:
-// four hashes, from coarse to exact. The *fit* of two requests says what they have in common. From worst to best:
+//   exact         "Time: 10:00. Shop 7."
+//   allButTimes   "Time: 10:05. Shop 7."
+//   words         "Time: 10:05. Shop 8."     only words with a digit differ
+//   userMessage   "Be brief."                the last user message and the number of tool results after it are equal
+//   none          another user message       it is a new call
 //
-//   none          nothing
-//   userMessage   the last user message, and the number of tool results after it
-//   words         everything but the words that have a digit, such as dates and ids
-//   allButTimes   everything but the times
-//   exact         everything
-//
-// A recorded call is *droppable* if nothing has used its reply, so that a host can go on without it.
+// A *changed* request, which is one of the three in the middle, gets the reply unless another request fits better. If
+// that is ambiguous, it is sent anew if nothing has used the reply (the call is *droppable*). Otherwise the run fails,
+// so that no call gets a wrong reply.
 import { perObject } from "../platform/per-object-cache.js";
 import { pause } from "../platform/timers.js";
-import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure-reporting.js";
+import { ReassignedReplies } from "./reassigned-replies.js";
 import { hasOutcome, recordedCallsIn } from "./recorded-model-calls.js";
 import { fitOf, fits, stepNameOf } from "./step-names.js";
 /** @import { Scope } from "../types.js" */
@@ -37,11 +34,7 @@ export const matcherOf = perObject((/** @type {Scope} */ scope) => new ModelCall
 class ModelCallMatcher {
   #scope;
   #recordedCalls;
-  /**
-   * The changed requests that have got a stored reply, each with the original request that the reply was for.
-   * @type {Array<{ changed: Digests, original: Digests }>}
-   */
-  #reassignments = [];
+  #reassignedReplies = new ReassignedReplies();
   /**
    * The changed requests that are waiting to choose a recorded call.
    * @type {Set<Digests>}
@@ -93,60 +86,40 @@ class ModelCallMatcher {
    */
   #chooseName(request) {
     const { fit, calls } = this.#bestCalls(request);
-    this.#checkReassignments(request, fit);
+    if (this.#reassignedReplies.areInDoubtAfter(request, fit)) throw this.#failAsDiverged(request);
     const [call, ...equallyGood] = calls;
     if (!call) return stepNameOf(request);
 
-    // Ambiguity matters only for a call with an outcome. One without is sent again, so nobody gets a wrong reply.
-    const isAmbiguous =
-      equallyGood.some((later) => ranInParallel(call, later) && (hasOutcome(call) || hasOutcome(later))) ||
-      (hasOutcome(call) && this.#isSimilarRequestWaiting(request, fit));
-    if (isAmbiguous) {
+    if (this.#isAmbiguous(request, fit, call, equallyGood)) {
       if (call.isDroppable) return stepNameOf(request);
       throw this.#failAsDiverged(request);
     }
-    if (hasOutcome(call)) this.#reassignments.push({ changed: request, original: call.digests });
+    if (hasOutcome(call)) this.#reassignedReplies.add({ changed: request, original: call.digests });
     this.#hasMatchedChangedRequest = true;
     return call.name;
   }
 
   /**
-   * Reports whether another waiting request competes for this request's recorded call. It does if it is not equal to
-   * this request, but resembles it at least as much as the recorded call does.
+   * Reports whether a request could get the wrong reply. A call without an outcome has no reply, and so cannot cause
+   * that.
    * @param {Digests} request
-   * @param {number} fit of the request to its recorded call
+   * @param {number} fit of the request to these calls
+   * @param {RecordedCall} call
+   * @param {RecordedCall[]} equallyGood
    */
-  #isSimilarRequestWaiting(request, fit) {
-    return [...this.#waitingRequests].some((waiting) => {
+  #isAmbiguous(request, fit, call, equallyGood) {
+    // Several calls for one request: their order decides, but parallel calls have none.
+    const hasParallelCall = equallyGood.some(
+      (later) => ranInParallel(call, later) && (hasOutcome(call) || hasOutcome(later)),
+    );
+    if (hasParallelCall) return true;
+    // Several requests for one call: another one resembles this one at least as much as the call does, but is not
+    // equal.
+    const hasCompetingRequest = [...this.#waitingRequests].some((waiting) => {
       const likeness = fitOf(waiting, request);
       return likeness >= fit && likeness < fits.exact;
     });
-  }
-
-  /**
-   * Checks whether this request shows that a stored reply may have gone to the wrong changed request. It throws if:
-   *   - this request fits the reply's original request better than the changed request did, or
-   *   - it resembles the changed request as much as the original does, and has no better recorded call left. Only their
-   *     order could tell the two apart, and timers can reverse that.
-   * In the second case, requests that differ only in their times, as in a loop, get a warning. Equal requests pass.
-   * @param {Digests} request
-   * @param {number} remainingFit how well it fits the best call that is left
-   */
-  #checkReassignments(request, remainingFit) {
-    for (const { changed, original } of this.#reassignments) {
-      const acceptedFit = fitOf(changed, original);
-      if (fitOf(request, original) > acceptedFit) throw this.#failAsDiverged(request);
-
-      const likeness = fitOf(request, changed);
-      const competesForReply = remainingFit <= acceptedFit && likeness >= acceptedFit;
-      if (!competesForReply) continue;
-      if (likeness < fits.allButTimes) throw this.#failAsDiverged(request);
-      if (likeness === fits.allButTimes) {
-        warnOnce(
-          "several requests to a model differ only in their times, so a new host has given them the stored replies in their order. If that order can change, put each into a step with its own name",
-        );
-      }
-    }
+    return hasCompetingRequest && hasOutcome(call);
   }
 
   /**

@@ -1,32 +1,23 @@
 // Performs one request of the durable fetch as a step. "The library" is the provider's SDK that has called `fetch`.
+// Say the model has called the tool `weather`, and the library now sends a request with the result "rain":
 //
-//   1. The tool results in the request are stored, if the conversation lacks them.
-//   2. The step sends the request, with retries, and stores the reply or the failure (see reply-fetcher.js). If an
-//      earlier host has finished the step, nothing is sent.
+//   1. "rain" is stored as the result of that call, if the conversation lacks it.
+//   2. The step sends the request, with retries, and stores the reply or the failure. If an earlier host has finished
+//      the step, nothing is sent.
 //   3. The library gets a response that is built from what is stored, so it is the same on every host.
-//
-// Two registries track the tool calls in the replies. In the *expected calls* of a scope, a durable tool looks up which
-// call it serves. The *pairing* of a run finds the call for each tool result in a later request.
-//
-// A provider can also produce a reply in the background. The library then polls for it, and each poll is a request
-// whose `retrieves` describes that background response.
-import { tryParseJson } from "../json.js";
 import { abortWith, sharedSignal } from "../platform/abort-signals.js";
 import { withTexts } from "../records/text-deduplication.js";
 import { isJob } from "../runtime/async-context.js";
 import { anthropic } from "./anthropic.js";
-import { finishExtras } from "./built-in-tool-events.js";
 import { expectedCallsOf } from "./expected-tool-calls.js";
 import { deliverFailure } from "./failed-model-call.js";
 import { LibraryResponse } from "./library-response.js";
 import { matcherOf } from "./model-call-matching.js";
 import { ModelError } from "./model-error.js";
+import { deliverReply } from "./reply-delivery.js";
 import { ReplyFetcher } from "./reply-fetcher.js";
-import { rebuildBody } from "./reply-rebuilding.js";
-import { bodyOf, callsIn } from "./reply-record.js";
 import { isInTool } from "./run-binding.js";
-import { continueThread, setupDigestIn } from "./signed-thinking.js";
-import { markThinkingStale } from "./stale-thinking.js";
+import { setupDigestIn } from "./signed-thinking.js";
 import { digestsOf } from "./step-names.js";
 import { pairingOf } from "./tool-result-pairing.js";
 import { resultsDigestOf, resultsIn } from "./tool-results-in-requests.js";
@@ -74,7 +65,7 @@ export class ModelCall {
    * @param {Settings} settings
    */
   constructor({ steps, scope }, request, send, settings) {
-    // A poll is silent if its background response is.
+    // A poll for a reply that is produced in the background (`retrieves`) is silent if the first request was.
     const isSilent = request.retrieves?.isSilent ?? (settings.silent || isInTool(scope));
     const library = new LibraryResponse();
     this.#context = { steps, scope, request, settings, library, isSilent, isFromQueue: isJob() };
@@ -90,7 +81,10 @@ export class ModelCall {
     const unfollow = abortWith(sharedSignal(request.signal), library.abortController);
     this.#run()
       .then(
-        (stored) => this.#deliver(this.#fetcher.liveReply ?? stored),
+        (stored) => {
+          const { liveReply } = this.#fetcher;
+          return deliverReply(this.#context, liveReply ?? stored, this.#digests, { isReplayed: !liveReply });
+        },
         (error) => deliverFailure(this.#context, this.#step, error),
       )
       .catch((error) => library.fail(error))
@@ -121,14 +115,15 @@ export class ModelCall {
     // and the run must stay open until the step has begun.
     const stopKeepingRun = scope.keepRun();
     return matcherOf(scope).start(requestDigests, (name) => {
-      this.#step = { name, earlierDurationMs: scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0 };
+      const earlierRecord = scope.past.recordOf(scope.nextName(name)); // `nextName` gives the step's full name
+      this.#step = { name, earlierDurationMs: earlierRecord?.tookMs ?? 0 };
       stopKeepingRun();
       return this.#runStep(name);
     });
   }
 
   /**
-   * Stores the tool results of the request that no step has stored.
+   * Pairs the tool results of the request with their calls, and stores those that no step has stored.
    * @param {import("./tool-results-in-requests.js").SentResult[]} results
    */
   async #storeResults(results) {
@@ -137,10 +132,9 @@ export class ModelCall {
     if (results.length === 0 || scope.isStopped || steps.isClosed) return;
     // A tool that sends the conversation to a model must invent results for the open tool calls. Do not store these.
     if (isInTool(scope)) return;
-    // `keepRun` is called at once, and keeps the run on this host. `finally` gets the function that ends this.
-    const storing = pairing
-      .storeResults(scope, results, { resultsDigest: this.#digests.results, isSilent })
-      .finally(scope.keepRun());
+    const pairingAndStoring = pairing.storeResults(scope, results, { resultsDigest: this.#digests.results, isSilent });
+    const stopKeepingRun = scope.keepRun(); // the host must not release the run as one that only waits
+    const storing = pairingAndStoring.finally(stopKeepingRun);
     void steps.track(storing); // the run waits for this, even if the agent does not await its request
     const callIds = await storing;
     expectedCallsOf(scope).close(callIds);
@@ -168,63 +162,6 @@ export class ModelCall {
       };
       scope.step(name, (attempt) => this.#fetcher.fetch(attempt, this.#digests), options).then(resolve, reject);
     });
-  }
-
-  /**
-   * Gives the library a stored reply.
-   * @param {Reply} reply
-   */
-  async #deliver(reply) {
-    const { scope, request, library } = this.#context;
-    // An ordinary reply is always new. Of a background response, only the poll that has found its end is new: it has
-    // `background.hasEnded`. The first request has `background` without that flag. Other polls have no `background`.
-    const isNewReply = reply.background ? reply.background.hasEnded : !request.retrieves;
-    const calls = isNewReply ? this.#registerToolCalls(reply) : [];
-    const body = await this.#prepareDelivery(reply, calls).finally(scope.keepRun());
-    this.#trackThinking(reply);
-    if ("events" in body) library.writeStream(body.events, reply.headers);
-    else library.respondWithJson(body.json, reply.headers);
-  }
-
-  /**
-   * Registers the tool calls of a reply, so that their results in the next request find them. It returns the calls.
-   * @param {Reply} reply
-   */
-  #registerToolCalls(reply) {
-    const { steps, request, isSilent } = this.#context;
-    const calls = callsIn(request, reply).map((call) => ({ ...call, args: tryParseJson(call.args), isSilent }));
-    const origin = { resultsDigest: this.#digests.results, isReplayed: !this.#fetcher.liveReply };
-    pairingOf(steps).expect(request, reply, origin);
-    return calls;
-  }
-
-  /**
-   * Does what must precede the delivery of a reply, and returns the body for the library.
-   * @param {Reply} reply
-   * @param {import("./expected-tool-calls.js").ToolCall[]} calls
-   */
-  async #prepareDelivery(reply, calls) {
-    const { steps, scope, request } = this.#context;
-    // Append the events of the provider's built-in tools and other extras of the reply that the log still lacks.
-    await finishExtras(steps, request, reply);
-    const body = await rebuildBody(request, reply);
-    await expectedCallsOf(scope).expect(calls);
-    return body;
-  }
-
-  /**
-   * Anthropic accepts thinking only with the *setup* that it was signed with: the system prompt and the tools.
-   * `signedWith` is the digest of that setup. If a deploy has changed the setup since an earlier host got this reply,
-   * later requests must drop the reply's thinking.
-   * @param {Reply} reply
-   */
-  #trackThinking(reply) {
-    const { steps, scope, request } = this.#context;
-    const { setup } = this.#digests;
-    // A later request may continue this reply at the provider without repeating its messages, so record its setup.
-    if (setup) continueThread(scope, request.body, bodyOf(request, reply), reply.signedWith ?? setup);
-    // For other providers, both values are undefined, so nothing is marked.
-    if (reply.signedWith !== setup) markThinkingStale(steps, bodyOf(request, reply));
   }
 }
 

@@ -1,7 +1,9 @@
 // The work inside the step of a model call. Each attempt sends the request to the provider, writes the reply into the
-// conversation while it arrives, and returns the value for the step record. A failed attempt throws a ModelError, which
-// the step retries or stores. "The library" is the provider's SDK that has called `fetch`. A "silent" model call stays
-// out of the conversation. reply-record.js describes the fields of the stored reply.
+// conversation while it arrives (unless the call is *silent*), and returns the value for the step record.
+//
+// "The library" is the provider's SDK that has called `fetch`. Say attempt 1 gets the head of a stream, and then breaks
+// off. The library has got that head at once, but no content. Attempt 2 succeeds, and its reply goes into the same
+// stream. If the last attempt fails too, its error goes there.
 import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
@@ -40,7 +42,7 @@ export class ReplyFetcher {
   }
 
   /**
-   * Makes one attempt, and returns the reply in the form for the step record.
+   * Makes one attempt, and returns the reply in the form for the step record. It fails with a ModelError.
    * @param {Attempt} attempt
    * @param {PromptDigests} digests
    */
@@ -53,7 +55,7 @@ export class ReplyFetcher {
     // The request can have results for the provider's built-in tools, which the conversation needs, too. A retry emits
     // them again. That is harmless, because the log drops a second result of a tool call.
     for (const result of await builtInResults(steps, request.body)) steps.stream(result);
-    const hasPrompt = !request.retrieves; // a poll for a background response has none
+    const hasPrompt = !request.retrieves; // a poll for a reply that OpenAI produces in the background has none
     // The mark lists the attachments of the prompt. Later runs learn from it which ones the model accepts.
     if (hasPrompt) attempt.mark = await markOf(messagesIn(request.body), request.model, steps.expectedModels);
     try {
@@ -63,10 +65,7 @@ export class ReplyFetcher {
       const response = await this.#send(signal);
       if (!response.ok) throw await errorOfResponse(response);
       const reply = await this.#readResponse(attempt, response, digests);
-      // If an attempt has opened a stream to the library, store the headers that the library has got with it.
-      const headers = library.streamHeaders ?? reply.headers;
-      // Anthropic's thinking is valid only with the same system prompt and tools. `signedWith` stores their hash.
-      this.liveReply = asStored({ ...reply, headers, signedWith: digests.setup, ...attempt.mark });
+      this.liveReply = this.#completeReply(reply, attempt, digests);
       // `fitted` replaces long texts with references if the step record would be too large for an append.
       return attempt.fitted(this.liveReply);
     } catch (error) {
@@ -85,7 +84,8 @@ export class ReplyFetcher {
   #readResponse(attempt, response, digests) {
     const { request, library } = this.#context;
     if (isEventStream(request, response)) library.openStream(keptHeaders(response));
-    if (request.retrieves) return this.#readPoll(attempt, response, digests, request.retrieves);
+    const polledFor = request.retrieves;
+    if (polledFor) return this.#readPoll(attempt, response, digests, polledFor);
     return this.#readAndEmit(attempt, response, digests);
   }
 
@@ -121,10 +121,9 @@ export class ReplyFetcher {
     liveEvents.emitToolCalls(calls);
     if (request.format === anthropic)
       liveEvents.addThinkingMetadata(await thinkingMetadataOf(scope, request.body, body));
-    // `askedAt` is the hash of this request's tool results. A later request with the same hash is only a retry, and so
-    // has no results for the calls of this reply.
-    const askedAt = calls.length > 0 ? digests.results : undefined;
-    return { ...reply, ...extras, model, messageId: attempt.id, askedAt };
+    // A later request with the same tool results as this one is only a retry, and has no results for these calls.
+    const resultsDigest = calls.length > 0 ? digests.results : undefined;
+    return { ...reply, ...extras, model, messageId: attempt.id, askedAt: resultsDigest };
   }
 
   /** @param {Reply} reply */
@@ -159,6 +158,20 @@ export class ReplyFetcher {
   }
 
   /**
+   * Adds the facts about the request to a reply.
+   * @param {Reply} reply
+   * @param {Attempt} attempt
+   * @param {PromptDigests} digests
+   * @returns {Reply}
+   */
+  #completeReply(reply, attempt, digests) {
+    const headers = this.#context.library.streamHeaders ?? reply.headers; // those of attempt 1 in the example
+    const complete = { ...reply, headers, signedWith: digests.setup, ...attempt.mark };
+    // The round trip through JSON gives this host the same value as a later host reads.
+    return JSON.parse(JSON.stringify(complete));
+  }
+
+  /**
    * Converts any error of an attempt into the ModelError that the step record stores.
    * @param {unknown} error
    */
@@ -168,7 +181,7 @@ export class ReplyFetcher {
     const failure = asModelError(error);
     failure.message = redactCredentials(failure.message, request);
     if (!library.streamHeaders) return failure;
-    // The library reads a stream already, so the error must go into that stream.
+    // With this code, the error goes into the library's open stream.
     const [requestId] = Object.values(library.streamHeaders); // the only header that is kept
     return Object.assign(failure, { code: brokeOffCode, requestId });
   }
@@ -193,10 +206,3 @@ function attemptSignal(signals, timeoutMs) {
 
 /** @param {Json} body of a request to any of the APIs */
 const messagesIn = (body) => body.messages ?? body.input ?? body.contents;
-
-/**
- * The round trip through JSON gives this host the same value as a later host reads.
- * @param {object} reply
- * @returns {Reply}
- */
-const asStored = (reply) => JSON.parse(JSON.stringify(reply));

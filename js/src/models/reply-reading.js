@@ -1,16 +1,18 @@
-// Reads the response of a model provider into the value that the step stores (see reply-record.js). While it reads, it
-// passes the model's output on to the live events of the run, and reports the token usage. A frame is one JSON event of
-// a stream. To *join* frames is to merge their deltas, which the `joiner` of each API format does.
+// Reads the response of a model provider into the `Reply` that the step stores. While it reads, it passes the model's
+// output on to the live events of the run, and reports the token usage.
+//
+// A *frame* is one JSON event of a stream. The frames with the deltas "Take ", "a " and "coat." each become a live
+// event. The `joiner` of the API's format merges them into one frame with "Take a coat.", and that is stored.
 import { shortIdOf } from "../conversation/tool-call-ids.js";
 import { canonicalJson, isObject } from "../json.js";
 import { isUnfinished } from "./background-responses.js";
 import { noReplyError, readOrFail, throwErrorIn } from "./model-error.js";
-import { sum } from "./provider-json.js";
 import { generateStream, setEchoedFields } from "./reply-rebuilding.js";
 import { bodyOf } from "./reply-record.js";
 import { done, framesOf } from "./sse.js";
 import { StreamFrames } from "./stream-compaction.js";
 import { packFrames } from "./stream-packing.js";
+import { reportUsage } from "./token-usage.js";
 import { hasCallsWithIds, replaceRepeatedIds, reserveCallIds } from "./unique-tool-call-ids.js";
 /** @import { Attempt, Json, ModelRequest } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
@@ -56,14 +58,13 @@ export async function readReply(
   const callIds = reserveCallIds(shortIds, takenIds, step);
   if (callIds.some((id, index) => id !== sentIds[index])) reply.callIds = callIds;
 
-  // A reply can repeat ("echo") fields of its request. Without values to set, `setEchoedFields` makes them null, which
-  // saves space. reply-rebuilding.js fills them in from the request again.
-  const echoed = echoedFieldsIn(request, body);
+  const echoed = clearEchoedFields(request, body, originalStream.frames);
   if (echoed.length > 0) reply.echoed = echoed;
-  setEchoedFields([body, ...originalStream.frames.map((frame) => frame.response)], echoed, {});
-  // The original stream is stored as `sent`, unless the joined frames can generate it. If ids were replaced, it still
-  // has the old ids, and must not be stored either.
-  if (!reply.frames || hasNewIds || canBeGenerated(request, originalStream.frames, reply.frames)) return reply;
+
+  // A replay should get the stream as it came, so store that too, if it is needed and still right.
+  if (!reply.frames) return reply;
+  if (hasNewIds) return reply; // the original stream has the old ids
+  if (canBeGenerated(request, originalStream.frames, reply.frames)) return reply;
   return { ...reply, sent: await packFrames(originalStream.frames, reply.frames) };
 }
 
@@ -94,7 +95,7 @@ export const isEventStream = ({ streams }, { headers }) =>
  */
 function readBody(request, body, step, liveEvents) {
   const isFinished = !isUnfinished(request, body); // the provider may still work on it in the background
-  if (isFinished) countTokens(step, request, body);
+  if (isFinished) reportUsage(step, request, body);
   throwUnlessReply(request, body);
   if (isFinished) for (const piece of request.format.piecesOf(body)) liveEvents?.stream(piece);
   return body;
@@ -109,9 +110,9 @@ function throwUnlessReply({ format, retrieves }, body) {
   // A program that retrieves a background response gets it even if it has failed, because the program expects that.
   if (!retrieves) throwErrorIn(body);
   if (format.isReply(body)) return;
-  // A body with `usage` does come from a model, but has a form that this package does not know. Another attempt
-  // would not help, so the error is not transient (`false`).
-  if (body.usage) throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, false);
+  // A body with `usage` does come from a model, but in an unknown form. Another attempt would not help.
+  const isTransient = false;
+  if (body.usage) throw noReplyError(`runlog cannot read this reply in the format ${format.name}`, 502, isTransient);
   throw new Error("the body is not the reply of a model");
 }
 
@@ -132,10 +133,10 @@ const framesIn = (response, json) => (Array.isArray(json) ? json : framesOf(/** 
  */
 async function readStream(request, frames, originalStream, step, liveEvents) {
   const joiner = request.format.newJoiner();
-  let isDone = false;
+  let hasDoneFrame = false; // some APIs end a stream with `[DONE]`
   try {
     for await (const frame of frames) {
-      isDone = frame === done;
+      hasDoneFrame = frame === done;
       if (frame === done) break;
       throwErrorIn(frame);
       originalStream.add(frame);
@@ -143,20 +144,25 @@ async function readStream(request, frames, originalStream, step, liveEvents) {
       if (joiner.isOver) break;
     }
   } finally {
-    countTokens(step, request, request.format.bodyOf(joiner.frames)); // half a reply has a price, too
+    reportUsage(step, request, request.format.bodyOf(joiner.frames)); // half a reply has a price, too
   }
-  if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the reply");
+  if (!joiner.isComplete(request.body, hasDoneFrame)) throw new Error("the stream has ended before the reply");
   return joiner.frames;
 }
 
 /**
- * Returns the names of the fields in which a reply repeats its request. They need not be stored.
+ * A reply can repeat fields of its request, such as the instructions. To save space, this sets them to null, and
+ * returns their names. A replay fills them in from the request again.
  * @param {ModelRequest} request
  * @param {Json} body of the reply
+ * @param {Json[]} originalFrames
  */
-function echoedFieldsIn(request, body) {
+function clearEchoedFields(request, body, originalFrames) {
   const isInRequest = (/** @type {string} */ name) => (request.body[name] ?? null) !== null;
-  return request.format.echoedFields?.filter((name) => isInRequest(name) && name in body) ?? [];
+  const names = request.format.echoedFields?.filter((name) => isInRequest(name) && name in body) ?? [];
+  const noValues = {};
+  setEchoedFields([body, ...originalFrames.map((frame) => frame.response)], names, noValues);
+  return names;
 }
 
 /**
@@ -167,24 +173,3 @@ function echoedFieldsIn(request, body) {
  */
 const canBeGenerated = (request, originalFrames, joinedFrames) =>
   canonicalJson(originalFrames) === canonicalJson(generateStream(request, joinedFrames));
-
-/**
- * Reports the token usage of a reply to its step.
- * @param {Step} step
- * @param {ModelRequest} request
- * @param {Json} body
- */
-function countTokens(step, { format, model: requestedModel }, body) {
-  for (const { model, ...counts } of format.usageOf(body)) {
-    const valid = Object.fromEntries(
-      Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0),
-    );
-    const totalTokens = Number(valid.totalTokens) || sum(valid.inputTokens, valid.outputTokens);
-    step.usage({
-      provider: format.provider,
-      model: [model, requestedModel].find((name) => typeof name === "string" && name !== ""),
-      ...valid,
-      totalTokens,
-    });
-  }
-}

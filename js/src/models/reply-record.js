@@ -1,32 +1,10 @@
 // The value that the step of a model call stores (`Reply`), and two functions that read it. Python writes the same
-// value, and nodes read it, so it must stay stable.
+// value, and nodes read it, so it must stay stable. A streamed reply of OpenAI's Chat Completions is stored as:
 //
-// Terms:
-//   - The *library* is the provider's SDK, or any other code that sends the request.
-//   - A *frame* is one JSON event of a stream. To *join* frames is to merge their deltas.
-//   - *Extras* are the calls of the provider's built-in tools, the cited sources and the files of a reply.
-//   - A *durable tool* is a function of the user that runs as a step.
-//   - A *history* is the conversation as a prompt, which `historyFor` returns.
-//   - A `shown` record is a step record that says that something was added to the conversation, so that no later host
-//     adds it again.
+//   { "format": "chat", "headers": { "x-request-id": "req_1" }, "model": "gpt-5", "messageId": "…", "textOnly": true,
+//     "frames": [{ "choices": [{ "delta": { "content": "Take a coat." }, … }], … }] }
 //
-// The rest of this comment describes what else the log has about model calls.
-//
-// A failed step has no `Reply`. Its `cause` is a `ModelError`, with the HTTP `status`, and the body as `message`. Its
-// `code` is `model_refused` or `model_aborted`, or `model_broke_off` if the library had already got the head of a
-// stream.
-//
-// The messages of a reply have further metadata. Anthropic's thinking has a copy of the field `signedWith` in
-// `runlog.signedWith`, and the digest of the request's messages in `runlog.signedAfter`. If an adapter shortens the id
-// of a call, it keeps the original in the call's metadata.
-//
-// These further steps belong to model calls:
-//
-//   - `call:…`: a durable tool whose result is not part of the conversation
-//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several of the model's calls, so none gets its result.
-//     They get their results from the next request, as for a tool that is not durable. A `shown` record follows each
-//   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
-//   - `denial:CALL`: the result of a tool call whose approval was denied
+// A *frame* is one JSON event of a stream. The provider has sent many, whose deltas were *joined*.
 /** @import { Json, ModelRequest } from "../types.js" */
 
 /**
@@ -46,7 +24,7 @@
  *   from `frames`
  * @property {string[]} [echoed] for `responses`: the fields that have repeated the request. They are stored as null
  * @property {import("./background-responses.js").Background} [background] is set if OpenAI has queued the request, and
- *   the library polls for the reply. It has the response's `id` and `model`, and whether the reply stays out of the
+ *   the program polls for the reply. It has the response's `id` and `model`, and whether the reply stays out of the
  *   conversation (`isSilent`). The poll that has found the finished reply adds `hasEnded`
  *
  * How the reply appears in the conversation. A node finds the reply for a prompt by `format`, `model` and `messageId`.
@@ -55,10 +33,9 @@
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
  *   provider, and that in the conversation
- * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the extras that did not
- *   fit into the append of the step's record, and so are appended later by a host of the run `runId`. `places` has one
- *   entry for each: its index `at` among the extras, and its ids in the conversation. The host skips an extra that has
- *   a `shown` record already
+ * @property {{ runId: string, places: import("./built-in-tool-events.js").ExtraIds[] }} [late] the calls of built-in
+ *   tools, sources and files that did not fit into the append of the step's record. A host of the run `runId` appends
+ *   each later, with a `shown` record, so that no other host repeats it. `places` has the index and the ids of each
  *
  * Facts about the request.
  * @property {string} [askedAt] for a reply with calls: a digest of the tool results in its request. A later request
@@ -67,8 +44,8 @@
  * @property {string[]} [attachments] the digests of the prompt's last 32 attachments
  * @property {true} [textOnly] the prompt had no attachment
  * @property {string[]} [promptFor] the models for which this call shows whether the attachments work. The first is the
- *   model of the request. If a run calls `historyFor` only for `a`, and then sends that history to `b`, the list is
- *   `["b","a"]`. A record without a name counts for all models
+ *   model of the request. If a run builds its prompt with `historyFor` only for `a`, and then sends it to `b`, the list
+ *   is `["b","a"]`. A record without a name counts for all models
  */
 
 /**
@@ -79,7 +56,8 @@
 export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);
 
 /**
- * Returns the tool calls of a reply. `id` is the id in the conversation, and `sentId` the one that the library knows.
+ * Returns the tool calls of a reply. `id` is the id in the conversation, and `sentId` the one that the provider's SDK
+ * knows.
  * @param {Pick<ModelRequest, "format">} request
  * @param {Reply} reply
  */
@@ -90,3 +68,18 @@ export const callsIn = (request, reply) =>
     name: String(name || "unnamed"),
     args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}",
   }));
+
+// What else the log has about model calls, in the same stable form:
+//
+// A failed step has no `Reply`. Its `cause` is a `ModelError`, with the HTTP `status`, and the body as `message`. Its
+// `code` is `model_refused` or `model_aborted`, or `model_broke_off` if the SDK had already got the head of a stream.
+//
+// The metadata of Anthropic's thinking has a copy of `signedWith` in `runlog.signedWith`, and the digest of the
+// request's messages in `runlog.signedAfter`. The metadata of a call with a shortened id has the original id.
+//
+// Further steps:
+//   - `call:…`: a tool whose result is not part of the conversation
+//   - `call:NAME:DIGEST:unsure`: a tool that fits several of the model's calls, so none gets its result. They get their
+//     results from the next request, each with a `shown` record
+//   - `history:results`: the log position up to which a prompt takes results for the calls of earlier runs
+//   - `denial:CALL`: the result of a tool call whose approval was denied

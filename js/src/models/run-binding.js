@@ -1,6 +1,9 @@
-// Finds the run to which a model request or a tool call belongs. The async context can be wrong: a queue begins its
-// next job in the context of the job that has just ended. If runs share the queue, a reply would go into the
-// conversation of another user. So the program can name the run, with `fetchFor` and `bindToRun`.
+// Finds the run to which a model request or a tool call belongs. The async context has *marks* for that: each names a
+// run and a scope in it, and the last one counts.
+//
+// The context can be wrong. Say the runs of Ann and Bob share a queue, which begins Bob's job in the context of Ann's
+// job that has just ended. Bob's reply would go into Ann's conversation. So a program can *bind* a function to its run,
+// with `fetchFor` or `bindToRun`, and gets a warning if it may need to.
 import { optionError } from "../options/value-checks.js";
 import { currentMarks, withContext, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agent-registry.js";
@@ -10,8 +13,7 @@ import { warnOnce } from "../warnings.js";
 /** @import { Scope, Steps } from "../types.js" */
 
 /**
- * @typedef {{ steps: Steps, scope: Scope }} Caller where code runs: the steps of its run, and its scope in that run. A
- *   scope is the agent, or the function of one step
+ * @typedef {{ steps: Steps, scope: Scope }} Caller where code runs: the execution of its run, and its scope in that run
  */
 
 const advice = "Name the run with fetchFor(run) and bindToRun(tool, run)";
@@ -20,33 +22,23 @@ const advice = "Name the run with fetchFor(run) and bindToRun(tool, run)";
 export const endedText = `this call belongs to a run or a step that has ended on this host. ${advice}`;
 
 /**
- * The runs that the program has bound explicitly, and that have made no unbound call since.
+ * The runs that the program has bound, and that have made no unbound call since. A run is here its handle, which a mark
+ * has as `run`, and an execution as `remains`.
  * @type {WeakSet<object>}
  */
 const boundRuns = new WeakSet();
 
 /**
- * Returns a list with the mark of a run or a step. A mark is the token that identifies a run and a scope in the async
- * context. The list is empty for the dummy step that a durable tool gets when it is called outside all runs.
- * @param {string} what the name of the argument, for the error
- * @param {any} owner
+ * Returns the run and the scope of the running code, or "ended" if they have ended on this host. It returns undefined
+ * where there are no steps: outside runs, and in an agent that returns events.
+ * @returns {Caller | "ended" | undefined}
  */
-export function marksOf(what, owner) {
-  if (owner?.[markSymbol] === undefined)
-    throw optionError(what, "the run that the agent gets, or the step that its function gets", typeof owner);
-  // The dummy step has null as its mark.
-  return owner[markSymbol] ? [owner[markSymbol]] : [];
-}
-
-/**
- * Returns a function that always runs with these marks, whatever the async context of its caller is. Inside it,
- * `isBound()` is true, because its context has `job: "bound"`.
- * @type {<F extends (...args: any[]) => any>(marks: import("../runtime/async-context.js").Mark[], fn: F) => F}
- */
-export function bindToMarks(marks, fn) {
-  const innermost = marks.at(-1);
-  if (innermost) boundRuns.add(innermost.run);
-  return withContext({ marks, job: "bound" }, fn);
+export function callerOf() {
+  const mark = currentMarks().at(-1);
+  const steps = mark?.run.steps.deref();
+  const scope = scopeAt(mark);
+  if (!mark || mark.run.returnsEvents) return undefined;
+  return steps && scope ? { steps, scope } : "ended";
 }
 
 /**
@@ -66,24 +58,27 @@ export function bindToRun(fn, owner) {
 }
 
 /**
- * Returns the run and the scope of the running code, or "ended" if they have ended on this host. It returns undefined
- * where there are no steps: outside runs, and in an agent that returns events.
- * @returns {Caller | "ended" | undefined}
+ * Returns the marks with which a function belongs to `owner`, which is a run or a step.
+ * @param {string} what the name of the argument, for the error
+ * @param {any} owner
  */
-export function callerOf() {
-  const mark = currentMarks().at(-1);
-  const steps = mark?.run.steps.deref();
-  const scope = scopeAt(mark);
-  if (!mark || mark.run.returnsEvents) return undefined;
-  return steps && scope ? { steps, scope } : "ended";
+export function marksOf(what, owner) {
+  const mark = owner?.[markSymbol];
+  if (mark === undefined)
+    throw optionError(what, "the run that the agent gets, or the step that its function gets", typeof owner);
+  // A durable tool that is called outside all runs gets a dummy step, whose mark is null.
+  return mark ? [mark] : [];
 }
 
 /**
- * Reports whether a scope is inside a tool, where model calls stay out of the conversation. The step that summarises a
- * history counts as a tool for the same reason. `prefix` has the names of the enclosing steps, as in `tool:ID#1/`.
- * @param {Scope} scope
+ * Returns a function that always runs with these marks, whatever the async context of its caller is.
+ * @type {<F extends (...args: any[]) => any>(marks: import("../runtime/async-context.js").Mark[], fn: F) => F}
  */
-export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|execute|call):/.test(prefix);
+export function bindToMarks(marks, fn) {
+  const innermost = marks.at(-1);
+  if (innermost) boundRuns.add(innermost.run);
+  return withContext({ marks, job: "bound" }, fn); // with this `job`, `isBound()` is true inside `fn`
+}
 
 /**
  * Warns if a call takes its run from the async context while another agent is working that has not bound its run. The
@@ -92,12 +87,10 @@ export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|exec
  */
 export function warnIfUnbound(caller) {
   if (isBound()) return;
-  // This call is unbound, so its run leaves `boundRuns`. That set has runs by their handle, which is `mark.run` in a
-  // mark, and `steps.remains` here.
   if (caller) boundRuns.delete(caller.steps.remains);
-  // `workingAgents` has the steps of each agent that is running in this process.
-  for (const other of workingAgents.keys()) {
-    if (other === caller?.steps || boundRuns.has(other.remains)) continue;
+  const isOtherUnboundRun = (/** @type {Steps} */ other) => other !== caller?.steps && !boundRuns.has(other.remains);
+  for (const steps of workingAgents.keys()) {
+    if (!isOtherUnboundRun(steps)) continue;
     if (!caller)
       return warnOnce(
         `a model or a durable tool was called outside all runs, although an agent works in this process. That call is no step. ${advice}`,
@@ -107,3 +100,10 @@ export function warnIfUnbound(caller) {
     );
   }
 }
+
+/**
+ * Reports whether a scope is inside a tool, where model calls stay out of the conversation. The step that summarises a
+ * history counts as a tool for the same reason. `prefix` has the names of the enclosing steps, as in `tool:ID#1/`.
+ * @param {Scope} scope
+ */
+export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|execute|call):/.test(prefix);

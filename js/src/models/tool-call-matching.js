@@ -1,12 +1,14 @@
 // A library invokes a durable tool, and may not say for which tool call of the model. This file finds that call among
-// the calls of the current run: by its id if the library has passed one, and otherwise by name and arguments.
+// the calls of the current run.
 //
-// No call must get a wrong result. So an ambiguous invocation becomes a standalone step, whose result is not part of
-// the conversation. In a replay, the choice of the earlier host stays.
+// Say a reply has the calls c1 `weather({ city: "Rome" })` and c2 `weather({ city: "Oslo" })`. The scope that has got
+// the reply now *expects* both. The library invokes `weather`:
 //
-// A scope (the agent, or the function of one step) *expects* the tool calls of the replies that it has got, until they
-// are matched. A call has an `id` in the conversation, and can have another one, `sentId`, that the library knows. A
-// call is *silent* if its reply stays out of the conversation.
+//   with the id c2, or with { city: "Oslo" }    matched: the result of the invocation is the result of c2
+//   with { town: "OSLO" }                       ambiguous: no call must get a wrong result, so the invocation is a
+//                                               *standalone step*, whose result is not part of the conversation
+//
+// In a replay, the choice of the earlier host stays.
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 import { warnOnce } from "../warnings.js";
@@ -49,12 +51,13 @@ export function matchCallOfThisRun(caller, invocation) {
   const { calls, isCertain } = findCandidates(scope, invocation, unexpectedId);
   if (calls.length === 0) return undefined;
   const call = preferredCall(scope, calls);
-  const awaitsApproval = steps.asksAbout(call.sentId || call.id);
+  const idInLibrary = call.sentId || call.id;
+  const awaitsApproval = steps.asksAbout(idInLibrary);
   if (awaitsApproval) throw notApprovedError(call.id, "pending");
 
-  const outcome = recordedOutcome(scope, call, invocation) ?? (isCertain ? "matched" : "ambiguous");
-  if (outcome === "unmatched") return undefined;
-  if (outcome === "ambiguous") return leaveUnassigned(call, invocation);
+  const choice = choose(scope, call, invocation, isCertain);
+  if (choice === "unmatched") return undefined;
+  if (choice === "ambiguous") return matchAsAmbiguous(call, invocation);
   return assign(scope, call);
 }
 
@@ -87,21 +90,27 @@ const gotResultFromRequest = ({ steps, scope }, id) =>
  */
 function findCandidates(scope, { name, args, id }, unexpectedId) {
   const expected = expectedCallsOf(scope);
-  // The model call can have been in another scope, for example inside a step that has returned the reply. Its id then
-  // decides, unless this scope has matched that id already (`hasBegun`), or is itself inside a tool.
-  const trustsUnexpectedId = unexpectedId !== undefined && !expected.hasBegun(unexpectedId) && !isInTool(scope);
-  if (trustsUnexpectedId) {
-    // This scope lacks the reply, so the call gets an empty one.
-    const call = { id: unexpectedId, name, args, isSilent: false, reply: { deliveredAt: 0, calls: [] } };
-    return { calls: [call], isCertain: true };
+  if (unexpectedId !== undefined && mayServeCallOfOtherScope(scope, unexpectedId)) {
+    const unknownReply = { deliveredAt: 0, calls: [] };
+    return { calls: [{ id: unexpectedId, name, args, isSilent: false, reply: unknownReply }], isCertain: true };
   }
   const withId = expected.withSentId(id);
   if (withId.length === 1) return { calls: withId, isCertain: true };
 
   const ofTool = withId.length > 0 ? withId.filter((call) => call.name === name) : expected.withName(name);
   const calls = closestCalls(args, ofTool);
-  return { calls, isCertain: calls.length > 0 && unexpectedId === undefined && argumentsIdentifyCall(args, calls) };
+  if (calls.length === 0) return { calls, isCertain: false };
+  if (unexpectedId !== undefined) return { calls, isCertain: false }; // the id names another call than these
+  return { calls, isCertain: argumentsIdentifyCall(args, calls) };
 }
+
+/**
+ * The model call can have been in another scope, for example inside a step that has returned the reply. This scope can
+ * then serve its tool calls, but each only once, and not from inside a tool.
+ * @param {Scope} scope
+ * @param {string} id
+ */
+const mayServeCallOfOtherScope = (scope, id) => !expectedCallsOf(scope).hasBegun(id) && !isInTool(scope);
 
 /**
  * Reports whether the arguments of an invocation identify its tool call: the candidates are of one reply, and no call
@@ -119,8 +128,8 @@ function argumentsIdentifyCall(args, [first, ...rest]) {
 }
 
 /**
- * Among equally good calls, prefers the choice of an earlier host, and then a call that has certainly not run.
- * `mayHaveRun` marks a call that an ambiguous invocation may have been for (see `leaveUnassigned`).
+ * Among equally good calls, prefers the choice of an earlier host, and then a call that no ambiguous invocation may
+ * have been for.
  * @param {Scope} scope
  * @param {ExpectedCall[]} calls
  */
@@ -128,21 +137,23 @@ const preferredCall = (scope, calls) =>
   calls.find((call) => isRecorded(scope, stepNameOf(call))) ?? calls.find((call) => !call.mayHaveRun) ?? calls[0];
 
 /**
- * Returns what an earlier host has decided about an invocation. It returns undefined if there are no step records for
- * it, or if they fit two decisions. In both cases, this host decides anew.
+ * Repeats the choice of an earlier host, if the step records show it. Otherwise this host chooses.
  * @param {Scope} scope
  * @param {ToolCall} call
  * @param {Invocation} invocation
- * @returns {"matched" | "ambiguous" | "unmatched" | undefined}
+ * @param {boolean} isCertain
+ * @returns {"matched" | "ambiguous" | "unmatched"}
  */
-function recordedOutcome(scope, call, invocation) {
+function choose(scope, call, invocation, isCertain) {
+  const ownChoice = isCertain ? "matched" : "ambiguous";
   const wasMatched = isRecorded(scope, stepNameOf(call));
   const wasAmbiguous = isRecorded(scope, ambiguousStepOf(invocation));
-  if (wasMatched && wasAmbiguous) return undefined; // the records do not show which of the two this invocation was
+  if (wasMatched && wasAmbiguous) return ownChoice; // the records do not show which of the two this invocation was
   if (wasMatched) return "matched";
   if (wasAmbiguous) return "ambiguous";
   // An older version of this package found no match here, and ran a standalone step.
-  return isRecorded(scope, invocation.standaloneStep) ? "unmatched" : undefined;
+  if (isRecorded(scope, invocation.standaloneStep)) return "unmatched";
+  return ownChoice;
 }
 
 /**
@@ -152,7 +163,7 @@ function recordedOutcome(scope, call, invocation) {
  */
 function assign(scope, call) {
   expectedCallsOf(scope).markBegun(call);
-  // A silent call is not in the conversation, so its result must stay out, too.
+  // The reply of a *silent* call is not in the conversation, so its result must stay out, too.
   return call.isSilent ? { step: stepNameOf(call) } : { callId: call.id };
 }
 
@@ -162,7 +173,7 @@ function assign(scope, call) {
  * @param {Invocation} invocation
  * @returns {Match}
  */
-function leaveUnassigned(likeliestCall, invocation) {
+function matchAsAmbiguous(likeliestCall, invocation) {
   warnOnce(`the arguments of the tool ${invocation.name} do not show its call. Pass { toolCallId } after them`);
   likeliestCall.mayHaveRun = true;
   return { step: ambiguousStepOf(invocation) };

@@ -77,7 +77,7 @@ function hasUndecidedInterrupt(steps, { id, sentId, earlier }) {
 function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult }) {
   // Any of three is enough: the tool has begun in this run (`toolPlaces` has the scope of each such call), it has begun
   // in an unfinished earlier run, or it has run after an approval (`executions` has those outcomes).
-  if (toolPlaces.has(id) || earlier?.hasBegun || (earlier && executions.has(id))) return true;
+  if (toolPlaces.has(id) || earlier?.begunInEarlierRun || (earlier && executions.has(id))) return true;
   // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it. `past` has its records.
   const isOpen = (/** @type {string} */ step) => `/${step}`.includes(`/tool:${escaped(id)}#`) && !past.recordOf(step);
   return !hasResult && past.records.some(({ begin }) => begin && isOpen(begin));

@@ -1,0 +1,33 @@
+// Checks the options of `fetchFor` and `createDurableFetch`, and fills in their defaults.
+import { checkOptions } from "../options/option-checks.js";
+import { flagOf, optionError } from "../options/value-checks.js";
+import { stepOptionsOf } from "../steps/argument-checks.js";
+
+const defaultRetry = { attempts: 5, delayMs: 500 };
+
+/**
+ * @param {"fetchFor" | "createDurableFetch"} functionName
+ * @param {import("../../models.js").DurableFetchOptions} [options]
+ */
+export function readOptions(functionName, options) {
+  const {
+    fetch: customFetch,
+    retry,
+    timeoutMs: limit,
+    silent,
+    storeInstructions,
+  } = checkOptions(functionName, options);
+  if (customFetch !== undefined && typeof customFetch !== "function")
+    throw optionError("fetch", "a function", customFetch);
+  if (/** @type {any} */ (retry)?.when !== undefined)
+    throw new TypeError(`runlog: the retry of ${functionName} takes only attempts and delayMs`);
+  const checked = stepOptionsOf("step", { retry, timeoutMs: limit });
+  const flags = {
+    silent: flagOf("silent", silent) ?? false,
+    storeInstructions: flagOf("storeInstructions", storeInstructions),
+  };
+  const settings = { ...defaultRetry, ...checked.retry, timeoutMs: checked.timeoutMs, ...flags };
+  // `checked.retry` can have the default delay of steps, which must not replace that of model requests.
+  if (retry?.delayMs === undefined) settings.delayMs = defaultRetry.delayMs;
+  return { customFetch, settings };
+}
