@@ -150,3 +150,11 @@ func (w *wireDecoder) origins(c *ClaimResult) *ClaimResult {
 	}
 	return c
 }
+
+// decodeAcquireAnyLease reads an [AcquireLease] of a host that supports retries, and so may get any run. The flag has no bytes of
+// its own: the command's kind implies it.
+func decodeAcquireAnyLease(w *wireDecoder) Command {
+	c := decodeAcquireNamedLease(w).(AcquireLease)
+	c.KnowsRetries = true
+	return c
+}

@@ -221,3 +221,10 @@ type InboxRun struct {
 	RunID   RunID
 	Ordinal Ordinal
 }
+
+// StartRun is the leader's verdict that the time has come for which a run waits. Apply refuses it (StaleVerdict) if the
+// log's time is earlier.
+type StartRun struct{ Run RunID }
+
+// Kind returns the command's number.
+func (StartRun) Kind() Kind { return KindStartRun }
