@@ -13,10 +13,9 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// A person approves a tool call, but the run with that approval is queued behind an older open run of the thread. The older run
-// could now send a snapshot of its messages in which the call has other arguments. The approval would then let a call run that
-// nobody has seen. So a node checks ("reviews") each event that lists tool calls before it proposes the event.
-// approval_review.go has the review of the approval itself.
+// A person approves the tool call pay(10). Run B has that approval, but is queued behind the open run A. Now A sends a snapshot of
+// its messages, which lists the same call as pay(1000). B would execute a call that nobody has seen. Apply cannot tell such an event
+// from one that only repeats the call. So a node checks ("reviews") each event of A that lists tool calls, before it proposes it.
 
 // PrecedesApproval reports whether run is open, and a newer open run of its thread has approved a tool call. The events of run
 // then need a review. It reads no event.
@@ -26,8 +25,8 @@ func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.Ru
 }
 
 // ReviewCallLists checks the next events of a run. The error is an [*event.InvalidEvent] if one of them lists tool calls
-// (see [event.ListsCalls]), and changes a call whose approval waits behind that run. Apply cannot tell such an event from
-// one that only repeats the call. The result is the version of the thread that was checked: see [approvalsBehind].
+// (see [event.ListsCalls]), and changes a call whose approval waits behind that run. The result is the version of the thread that
+// was checked, by which Apply notices an outdated review. It is 0 if no open run waits behind an open run with that id.
 func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error) {
 	for tries := 0; ; tries++ {
 		review, approved, err := approvalsBehind(rd.state, thread, run)
@@ -44,36 +43,7 @@ func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.Th
 // approvedCalls has the interrupts whose calls are approved, by the runs that raised them.
 type approvedCalls map[stored.StreamID][]*stored.Interrupt
 
-func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.ThreadID, run event.RunID, approved approvedCalls, events []event.Event) error {
-	all, err := rd.readThread(ctx, thread)
-	if err != nil {
-		return err
-	}
-	defer closeAll(all)
-	// The history leaves out the runs that are queued or were skipped, but always keeps the run under review. Cut it off after
-	// that run. If the thread does not have the run, IndexFunc returns -1, and nothing is kept.
-	runs := runsInHistory(all, run)
-	runs = runs[:1+slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })]
-	if len(runs) == 0 {
-		return nil
-	}
-	for interrupted, interrupts := range approved { // in any order
-		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == interrupted })
-		// The interrupted run is not in this history if a later run has raised an interrupt with the same id. Then take the
-		// call as it is at the end of the history, and compare the new events with that.
-		if at < 0 {
-			at = len(runs) - 1
-		}
-		if err := rd.checkListedCalls(ctx, runs, at, interrupts, events); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// approvalsBehind returns the calls that the open runs after run have approved. It also returns the thread's current version,
-// by which Apply checks that the review is not outdated. If run is not open, or no open run follows it, there is nothing to
-// review, and the version is 0.
+// approvalsBehind returns the thread's version, and the calls that the open runs after run have approved.
 func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (event.Review, approvedCalls, error) {
 	t, err := read.NewThreadSnapshot(s, thread)
 	if err != nil {
@@ -90,12 +60,37 @@ func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (ev
 	}
 	approved := make(approvedCalls)
 	for _, i := range interrupts {
-		// The interrupt is about a tool call, and the run with its approval is one of those behind.
-		if i.Call != "" && slices.ContainsFunc(behind, func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }) {
+		if isAboutCall := i.Call != ""; isAboutCall && slices.ContainsFunc(behind, func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }) {
 			approved[i.AskedBy] = append(approved[i.AskedBy], i)
 		}
 	}
 	return t.CallsReview(), approved, nil
+}
+
+func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.ThreadID, run event.RunID, approved approvedCalls, events []event.Event) error {
+	all, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return err
+	}
+	defer closeAll(all)
+	runs := runsInHistory(all, run) // without the other runs that are queued or were skipped
+	reviewed := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })
+	if reviewed < 0 {
+		return nil
+	}
+	runs = runs[:reviewed+1]
+	for interrupted, interrupts := range approved { // in any order
+		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == interrupted })
+		// A run after A has raised an interrupt with the same id, and is stored as the interrupted run now. Then protect the call as
+		// it is at the end of A.
+		if at < 0 {
+			at = len(runs) - 1
+		}
+		if err := rd.checkListedCalls(ctx, runs, at, interrupts, events); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkListedCalls computes the transcript of runs, and adds those events to it that list calls. It fails if that replaces the
@@ -120,11 +115,15 @@ func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.
 			return err
 		}
 	}
-	// Replaced reports the changes since its last call. Only the new events are under review, because the review of the
-	// approval has accepted the changes so far. So this call only resets each watch.
+	// The review of the approval has accepted the changes so far. Replaced reports each change only once, so this discards them.
 	for _, watch := range watches {
 		watch.Replaced()
 	}
+	return checkNewEvents(transcript, tail, events, watches, interrupts)
+}
+
+// checkNewEvents adds the events that list calls to a transcript that ends at tail. watches[i] watches the call of interrupts[i].
+func checkNewEvents(transcript projection.Fold, tail event.Offset, events []event.Event, watches []*projection.CallWatch, interrupts []*stored.Interrupt) error {
 	for n := range events {
 		if !event.ListsCalls(&events[n]) {
 			continue

@@ -167,8 +167,8 @@ func (b *cachedBranch) continuation(later []*state.RunRead, id event.RunID) []*s
 	if b.missing != "" && slices.ContainsFunc(b.runs, func(r projection.ThreadRun) bool { return r.RunID == b.missing }) {
 		return nil
 	}
-	// Go back from the run id through its predecessors. true applies all rules of branch.go, and false would follow only parents.
-	chain, _ := chainTo(later, id, true)
+	// Go back from the run id through its predecessors.
+	chain, _ := branchTo(later, id)
 	chain = runsInHistory(chain, id)
 	beginsAtCachedHead := len(chain) > 0 && chain[0] == later[0]
 	if !beginsAtCachedHead || !slices.IsSortedFunc(chain, byCreation) || !isCacheable(later, chain) {

@@ -13,12 +13,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A thread can hold several independent jobs. A run that resumes an interrupt must then follow the last run of its own job, not
-// the last run of the thread. This file finds that run.
+// A thread can hold several independent jobs. Each begins with a root, which is a run that was created with newBranch and follows no
+// other run. For example:
 //
-// A run that was created with newBranch is a root: it follows no other run, and is stored as its own parent. A job is a root
-// with all runs that follow it. A chat can have roots, too: an edit or a regeneration that replaces its first message is one. But
-// the first run of a thread has nothing to replace. So if that run is a root, the thread is taken for one with independent jobs.
+//	job 1:  A1 (root), A2 (ends with an interrupt), A3
+//	job 2:  B1 (root), B2
+//
+// The run that resumes A2's interrupt must follow A3, although B2 is the last run of the thread. This file finds A3.
 
 // EndOfJob returns the newest run of the job to which the interrupted run belongs. It returns "" unless the thread has
 // several jobs. It also does so if a later run can have replaced the interrupted run.
@@ -48,14 +49,12 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 		return "", nil
 	}
 	end := newestOfJob(runs, rootOf, rootOf[interrupted])
-	// Unheard means queued or skipped, and newestOfJob returns no skipped run. A queued run without a parent may not belong to
-	// this job: which run it follows is decided only when it leaves the queue.
-	if end == nil || end.Dispatch.Unheard() && end.Parent == "" {
+	// A queued run without a parent may not belong to this job: which run it follows is decided only when it leaves the queue.
+	if end == nil || isQueued(end) && end.Parent == "" {
 		return "", nil
 	}
 	// The job can have branches of its own. Its newest run must be on the same branch as the interrupted run.
-	// With true, the chain also includes the runs that follow another one without naming it as their parent.
-	branch, _ := chainTo(runs, end.ID, true)
+	branch, _ := branchTo(runs, end.ID)
 	if !slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.ID == interrupted }) {
 		return "", nil
 	}
@@ -65,19 +64,16 @@ func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.Threa
 	return end.ID, nil
 }
 
-func isRoot(r *stored.Run) bool { return r.Parent == r.ID }
-
-// beginsWithRoot reports whether the thread begins with a root. It looks at the oldest run that names no other run as its parent.
-// For a chat, it reads only one run.
+// beginsWithRoot reports whether a thread is one with jobs. A chat can have roots, too: an edit or a regeneration that replaces its
+// first message is one. But the first run of a chat has nothing to replace, and so is no root. For a chat, only one run is read.
 func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) (found bool, err error) {
-	err = read.EachRun(ctx, s, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
-		// EachRun can also pass runs that do not match the query.
-		if r.Thread != thread {
+	err = read.EachRun(ctx, s, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) (goOn bool) {
+		if r.Thread != thread { // EachRun can also yield runs that do not match the query
 			return true
 		}
 		found = isRoot(r)
-		// true continues the search. That is needed if the run names another run as its parent: the parent is then purged.
-		return !found && r.Parent != ""
+		followsPurgedRun := !found && r.Parent != "" // then it does not show how the thread began
+		return followsPurgedRun
 	})
 	return found, err
 }
@@ -99,8 +95,7 @@ func rootsOf(runs []*state.RunRead) map[event.RunID]event.RunID {
 // newestOfJob returns the last run of a job that was not skipped, or nil. A skipped run has ended without leaving the queue.
 func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root event.RunID) *stored.Run {
 	for _, s := range slices.Backward(inTurnOrder(runs)) {
-		// Unheard: the run is queued, or has never left the queue.
-		if isSkipped := s.Run.Dispatch.Unheard() && s.Run.Ended(); rootOf[s.Run.ID] == root && !isSkipped {
+		if rootOf[s.Run.ID] == root && !isSkipped(s.Run) {
 			return s.Run
 		}
 	}
@@ -122,7 +117,8 @@ func mayBeReplaced(ctx context.Context, root *state.RunRead, later []*state.RunR
 		if err != nil {
 			return false, err
 		}
-		if !other.isIndependent || job.messageID != "" && other.messageID == job.messageID {
+		hasSameMessage := job.messageID != "" && other.messageID == job.messageID
+		if !other.isIndependent || hasSameMessage {
 			return true, nil
 		}
 	}

@@ -11,27 +11,26 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
-// A failed run can usually be retried only until its thread continues with a later run. A forced retry may pass (bypass) later
-// runs that have done nothing. Apply cannot check this, because it reads no events of ended runs. So the node that proposes the
-// retry checks the later runs, and names them in the command. They have ended, so the result stays true.
-//
-// The "chain" is the failed run with the failed runs that it has retried, the oldest first. The "note" has the options of the
-// retry. A deferred child is a child run that a step creates in advance, and that starts only when its parent ends.
+// Run A fails. The user sends another message, but its run B is cancelled before it does anything. The thread has moved on, so A
+// can be retried only with force, which bypasses ("passes") the idle run B. Apply cannot check that B is idle, because it reads no
+// events of ended runs. So the proposing node checks it here, and names B in the command. B has ended, so the result stays true.
 
-// checkPassing refuses a retry of the chain that cannot pass the later runs. log reads the events of runs for the package
-// earlier. log.reads has the open read of each such run, with its stored state.
+// checkPassing refuses a retry that cannot pass the later runs. chain has the failed run and those that it has retried, the oldest
+// first. log reads their events, and note has the options of the retry.
 func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
 	for _, id := range later {
-		switch idle, err := rd.isIdle(log, id); {
-		case err != nil && !errors.Is(err, event.ErrRunDeleted):
+		idle, err := rd.isIdle(log, id)
+		if errors.Is(err, event.ErrRunDeleted) { // nobody knows what it has done
+			idle, err = false, nil
+		}
+		if err != nil {
 			return err
-		// A later run has done something. Or it is deleted, so that nobody knows what it has done.
-		case err != nil, !idle:
+		}
+		if !idle {
 			return &event.NotRetryable{Reason: event.RetryMovedOn}
 		}
 	}
-	// Retention keeps the children of a failed run for its retry only until the thread continues. So a child that this retry
-	// needs may be gone by now.
+	// Retention has kept the children of A only until B began. So a child that this retry needs may be gone by now.
 	step, err := rd.stepWithLostChild(log, chain, note)
 	if step != "" && err == nil {
 		return &event.NotRetryable{Reason: event.RetryMovedOn, Step: step}
@@ -53,42 +52,52 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	if idle, err = earlier.IsIdle(log, r); !idle || err != nil {
 		return false, err
 	}
-	// The head of a run does not show whether the run has a deferred child. So look for any run that it has called.
-	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(other *stored.Run) bool {
+	// The head of a run does not show a deferred child, which starts only after the run's end. So look for any run that it has called.
+	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(other *stored.Run) (goOn bool) {
 		idle = other.Caller() != id
 		return idle
 	})
 	return idle, err
 }
 
-// stepWithLostChild returns the name of a step whose child the retry needs, but that child is deleted or may have been forgotten.
-// It returns "" if there is no such step.
+// stepWithLostChild returns a step whose child the retry needs, if that child is deleted or may have been forgotten. Otherwise it
+// returns "".
 func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
-	// The records do not say which steps have a child, so there are only candidates. steps begins with the steps that returned
-	// null, as each step does that creates a deferred child. unfinished, the steps without an outcome, may be added below.
-	unfinished, steps, err := earlier.StepsThatNeedChildren(log, chain, note)
+	steps, err := stepsThatMayNeedChildren(log, chain, note)
 	if err != nil {
 		return "", err
 	}
-	first := log.reads[chain[0]].Run
-	hasCalled := func(r *earlier.Run) bool { return log.reads[r].Run.Dispatch.OrZero().NewestChild != 0 }
-	// An unfinished step can have a child only if a run of the chain has called one. The exception is a run that has resumed an
-	// interrupt (Answers > 0), because it can continue the call of an earlier run.
-	if first.Answers > 0 || slices.ContainsFunc(chain, hasCalled) {
-		steps = append(unfinished, steps...)
+	calls, err := rd.callsOf(log, chain[0], steps) // one for each step
+	if err != nil {
+		return "", err
 	}
-	// calls[i] is the id that the child call of steps[i] has, if that step has made one. The child's thread follows from it.
-	calls, err := rd.callsOf(log, chain[0], steps)
+	thread := log.head(chain[0]).Thread
 	for i, call := range calls {
 		var gone bool
-		if err := rd.state.Lookup(func() (err error) {
-			gone, err = isChildGone(rd.state, call.Thread(first.Thread), chain)
+		err := rd.state.Lookup(func() (err error) {
+			gone, err = isChildGone(rd.state, call.Thread(thread), chain)
 			return err
-		}); gone || err != nil {
+		})
+		if gone || err != nil {
 			return steps[i], err
 		}
 	}
-	return "", err
+	return "", nil
+}
+
+// stepsThatMayNeedChildren returns candidates, because the records do not say which steps have a child. A step that defers a child
+// returns null, and a step that waits for one is unfinished.
+func stepsThatMayNeedChildren(log *earlierLog, chain []*earlier.Run, note event.RetryNote) ([]string, error) {
+	unfinished, returnedNull, err := earlier.StepsThatNeedChildren(log, chain, note)
+	if err != nil {
+		return nil, err
+	}
+	hasCalled := func(r *earlier.Run) bool { return log.head(r).Dispatch.OrZero().NewestChild != 0 }
+	// A run that resumes an interrupt can also wait for a child that an earlier run has called.
+	if chain[0].Resumes || slices.ContainsFunc(chain, hasCalled) {
+		return append(unfinished, returnedNull...), nil
+	}
+	return returnedNull, nil
 }
 
 // isChildGone reports whether the child with that thread is deleted, or may have been deleted and forgotten. The caller must hold

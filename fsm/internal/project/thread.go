@@ -39,7 +39,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 	defer closeAll(runs)
 	if head != "" {
 		// false: follow only the parents that the runs name themselves.
-		if runs, out.Missing = chainTo(runs, head, false); len(runs) == 0 {
+		if runs, out.Missing = parentChainTo(runs, head); len(runs) == 0 {
 			return projection.ThreadFold{}, rd.headError(head)
 		}
 	}

@@ -3,32 +3,27 @@ package read
 import (
 	"bytes"
 	"context"
-	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A list of runs has two sources: the runs in Badger, and the runs that have changed in memory since the last flush. Both are
-// sorted by stream id (sid), a run's internal id, and so in order of creation. This file merges them. If both have a run, the
-// one in memory counts. [newLister] has prepared the sources.
+// A list of runs has two sources: the runs in Badger, and those that have changed in memory since the last flush (l.changed). Both
+// are sorted by stream id (sid), which is the order of creation. This file merges them. If both have a run, the one in memory counts:
 //
-// The cursor, l.after, is the last run that was visited in Badger. The "period" of a query is the range of creation times that
-// it asks for, and l.end is the side of that range at which the iteration ends.
-//
-// The candidates in Badger come in one of two ways:
-//
-//   - From a walk over l.index, the index that fits the query best, such as that of a status. The index of all runs (KeyHead)
-//     also contains each run's head, its stored state. With any other index, the head must be looked up.
-//   - From l.sids, a list of stream ids, if l.listed is set.
+//	Badger:  1  2   3        5
+//	memory:     2'  deleted     6
+//	list:    1  2'           5  6
 
-// each calls f with the runs after the cursor until f returns false, and moves the cursor on. f can also get runs in memory
-// that the index would not list, so it must check each run.
+// each calls f with the runs after the cursor (l.after) until f returns false, and moves the cursor on. f can also get runs in
+// memory that the index would not list, so it must check each run.
 func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 	m := runMerge{lister: l, yield: f}
+	// The candidates in Badger come from a walk over an index, or from a list of their ids (l.listed, l.sids). A walk that skips too
+	// many runs gives up, and leaves such a list for the rest.
 	m.walkIndex(ctx)
-	for _, sid := range l.sids { // newLister has set these, or walkIndex when it gave up the walk
+	for _, sid := range l.sids {
 		if !m.visitStored(ctx, sid, nil) {
 			break
 		}
@@ -43,39 +38,15 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 type runMerge struct {
 	*lister
 	yield     func(*stored.Run) bool
-	skipsLeft int  // how many more runs without the query's prefix the walk of the index may skip
+	skipsLeft int  // see [runMerge.walkIndex]
 	stopped   bool // yield has returned false, or the period of the query has ended
 	err       error
 }
 
 func (m *runMerge) isOver() bool { return m.err != nil || m.stopped }
 
-// walkIndex visits the runs of the index, unless the candidates are listed already.
-//
-// The index is not sorted by run id. So a query for a rare prefix, such as a small tenant, would skip most of its runs. After an
-// allowance of skipped runs, walkIndex tries to list the runs with the prefix by their ids instead. That lookup may cost about as
-// much as the walk did. If it finds too many ids, the walk continues with four times the allowance. See run_list_prefix.go.
-func (m *runMerge) walkIndex(ctx context.Context) {
-	allowance := maxSkipped
-	if m.index[0] == stored.KeyHead {
-		allowance = maxSkippedHeads
-	}
-	for ; !m.listed && m.err == nil; allowance *= 4 {
-		m.skipsLeft = allowance
-		m.walk(func(sid stored.StreamID, head *badger.Item) bool { return m.visitStored(ctx, sid, head) })
-		// If skips are left, the walk has not used up its allowance: it has reached the end of the index.
-		if m.isOver() || m.skipsLeft > 0 {
-			return
-		}
-		m.sids, m.listed, m.err = m.lookup.find(m.View, allowance*idsPerSkip)
-		if !m.ascending {
-			slices.Reverse(m.sids)
-		}
-	}
-}
-
-// visitStored handles one candidate from Badger, after the changed runs that come before it. head is nil if the index has no
-// heads. It returns false if the iteration is over, and also if too many runs were skipped.
+// visitStored handles one candidate from Badger, after the changed runs that come before it. head is the run's entry in Badger, or
+// nil if that must be looked up. It returns false if the iteration is over, or if the walk has skipped too many runs.
 func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *badger.Item) bool {
 	if !isAfterCursor(sid, m.after, m.ascending) {
 		return true
@@ -92,8 +63,8 @@ func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *b
 	r, m.err = m.readHead(ctx, sid, head)
 	switch {
 	case m.err != nil:
-	case r == nil: // deleted. It counts as skipped only if there is a prefix that could be looked up instead
-		if m.lookup.prefix != "" {
+	case r == nil: // deleted
+		if hasPrefix := m.lookup.prefix != ""; hasPrefix { // without one, there is no alternative to the walk
 			m.skipsLeft--
 		}
 	case m.isBeyondPeriod(r):
@@ -103,7 +74,8 @@ func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *b
 	default:
 		m.stopped = !m.yield(r)
 	}
-	return !m.isOver() && (m.listed || m.skipsLeft > 0)
+	givesUpWalk := !m.listed && m.skipsLeft <= 0
+	return !m.isOver() && !givesUpWalk
 }
 
 // visitChanged yields the changed runs up to and including until, or all the rest if until is nil. It returns false if yield has
@@ -111,7 +83,7 @@ func (m *runMerge) visitStored(ctx context.Context, sid stored.StreamID, head *b
 func (m *runMerge) visitChanged(until *stored.StreamID) bool {
 	for len(m.changedSIDs) > 0 {
 		sid := m.changedSIDs[0]
-		if until != nil && m.before(*until, sid) {
+		if until != nil && comesBefore(*until, sid, m.ascending) {
 			break
 		}
 		m.changedSIDs = m.changedSIDs[1:]
@@ -136,39 +108,26 @@ func (l *lister) readHead(ctx context.Context, sid stored.StreamID, head *badger
 	return r, ctx.Err()
 }
 
-// walk calls visit with the runs of the index, beginning at the cursor, until visit returns false. A run must also be in each
-// of the further indexes in l.labels.
-func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
-	from := l.after
-	// The zero cursor means the beginning. For a descending list, that is the highest possible id.
-	if from == (stored.StreamID{}) && !l.ascending {
-		from = stored.StreamID(bytes.Repeat([]byte{0xff}, len(from)))
-	}
-	stored.Intersect(l.Txn, append([][]byte{l.index}, l.labels...), from, !l.ascending, func(s [16]byte, head *badger.Item) bool {
-		if l.index[0] != stored.KeyHead {
-			head = nil
-		}
-		return visit(s, head)
-	})
-}
-
-// isBeyondPeriod reports whether the period of the query has ended before a run.
+// isBeyondPeriod reports whether the iteration has left the range of creation times that the query asks for.
 func (l *lister) isBeyondPeriod(r *stored.Run) bool {
-	// An ascending list ends at the first run at or after end. A descending list ends at the first run before end.
-	return l.end != nil && (r.StartedAt >= *l.end) == l.ascending
-}
-
-// before reports whether a comes before b in the iteration.
-func (l *lister) before(a, b stored.StreamID) bool {
-	c := bytes.Compare(a[:], b[:])
-	return c < 0 && l.ascending || c > 0 && !l.ascending
+	switch {
+	case l.end == nil:
+		return false
+	case l.ascending:
+		return r.StartedAt >= *l.end
+	}
+	return r.StartedAt < *l.end
 }
 
 // isAfterCursor reports whether s comes after the cursor. The zero cursor is before all runs.
 func isAfterCursor(s, after stored.StreamID, ascending bool) bool {
-	if after == (stored.StreamID{}) {
-		return true
+	return after == (stored.StreamID{}) || comesBefore(after, s, ascending)
+}
+
+// comesBefore reports whether a comes before b in a list.
+func comesBefore(a, b stored.StreamID, ascending bool) bool {
+	if ascending {
+		return bytes.Compare(a[:], b[:]) < 0
 	}
-	c := bytes.Compare(s[:], after[:])
-	return ascending == (c > 0) && c != 0
+	return bytes.Compare(a[:], b[:]) > 0
 }

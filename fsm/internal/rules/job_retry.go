@@ -10,15 +10,11 @@ import (
 
 // The rules for retries. A retry is a new run that continues a failed run in the same thread.
 //
-// The open runs of a thread go to hosts one after the other: each waits in the thread's queue for its "turn". A retry takes the
-// failed run's position in that queue. For example, run A fails while the run B of a user's message is queued behind it, and
-// no host has got B. The retry of A is then newer than B, but runs first: see [event.Await.Retry] and inTurnOrder in package
-// project.
+// For example, run A fails while the run B of a user's message is queued behind it. As long as no host has got B, A can be retried.
+// The retry is newer than B, but takes A's position in the thread's queue, so B waits for it.
 //
-// A forced retry can also "pass" later runs that were idle, which means that they have no step, no tool call and no reply.
-// These runs are ignored from then on.
-//
-// A queued run that resumes an interrupt blocks the retry, because the cluster has already accepted its decision.
+// Once a host has got B, the thread has moved on. Then only a forced retry is possible, and only if B has ended without a step, a tool
+// call or a reply. The retry "passes" such an idle run, which is ignored from then on.
 
 // retryRun creates the run that continues the failed run c.Parent. If the newest run of the thread is already such a retry, it returns
 // that run instead. So a failed run has at most one retry. position is the index of the command in its log entry.
@@ -51,15 +47,20 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	if !result.Created || err != nil {
 		return result, err
 	}
-	// after.Waiting is the oldest open message behind the failed run that no host has got. If it is still queued (Unheard), it
-	// waits anyway. Otherwise it got its turn when that run failed, and must now wait again, for the end of the retry.
-	if after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
-		r := writableRun(tx, after.Waiting)
-		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
-		// false: this does not renew a lease.
-		leaseChanged(tx, r, false)
+	if after.Waiting != nil { // the run B
+		delayUntilRetryEnds(tx, after.Waiting)
 	}
 	return result, markPassed(tx, after.Passed)
+}
+
+// idleRuns returns a function that reports whether a forced retry may pass a run. The node that proposed the retry has listed the idle
+// runs in its first event. The result is nil if the retry may pass no runs.
+func idleRuns(tx *transaction, c *event.CreateRun) func(event.RunID) bool {
+	if tx.level < event.LevelIdleRuns || !c.Force || c.Started == nil {
+		return nil
+	}
+	idle := event.PassedBy(c.Started.Raw)
+	return func(id event.RunID) bool { return slices.Contains(idle, id) }
 }
 
 // inheritSettings gives a retry the settings of the failed run.
@@ -77,14 +78,14 @@ func inheritSettings(c *event.CreateRun, failed *stored.Run) {
 	}
 }
 
-// idleRuns returns a function that reports whether a forced retry may pass a run. The node that proposed the retry has listed the idle
-// runs in its first event. The result is nil if the retry may pass no runs.
-func idleRuns(tx *transaction, c *event.CreateRun) func(event.RunID) bool {
-	if tx.level < event.LevelIdleRuns || !c.Force || c.Started == nil {
-		return nil
+// delayUntilRetryEnds makes a run wait again that got its turn when the run before it failed.
+func delayUntilRetryEnds(tx *transaction, r *stored.Run) {
+	if isStillQueued := r.Dispatch.Unheard(); isStillQueued {
+		return
 	}
-	idle := event.PassedBy(c.Started.Raw)
-	return func(id event.RunID) bool { return slices.Contains(idle, id) }
+	r = writableRun(tx, r)
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
+	leaseChanged(tx, r, withoutRenewal)
 }
 
 // markPassed lets later retries, calls and branches ignore the runs that a retry has passed.
@@ -99,43 +100,4 @@ func markPassed(tx *transaction, runs []event.RunID) error {
 		runChanged(tx, r)
 	}
 	return nil
-}
-
-// waitsForLaterRetry reports whether open[0], the oldest open run of a thread, must wait for a retry that was created after it.
-// That is so if one of the newer runs is a retry that is not queued itself. open[0] is then only delayed, unlike the runs of
-// markPassed. Below [event.LevelEndings], the result is always false.
-func waitsForLaterRetry(tx *transaction, open []*stored.OpenRun) bool {
-	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
-}
-
-// overridesDismissal reports whether the retry r may repeat a decision on the interrupt i, which the cluster has cancelled
-// ("dismissed"). started is the retry's first event. The scenario:
-//
-//  1. Run A resumes i with a decision, and fails. So i opens again.
-//  2. The queued run B of a user's message gets its turn, which cancels i: see [dismissInterrupts].
-//  3. r retries A, and repeats A's decision.
-//
-// That is allowed if no host has got B, or if r passes B.
-func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
-	// by is the run B.
-	by, gone, err := existingRun(tx, i.Answerer)
-	switch {
-	case gone != nil, err != nil, by.Thread != r.Thread:
-		return false, err
-	case state.IsUnclaimedMessage(by):
-		return true, nil
-	// A host has got the message. So the decision must be in the retry's first event (r.Tail is still 0 then), and that event must
-	// list the message's run as passed.
-	case r.Tail > 0, !slices.Contains(event.PassedBy(started), by.ID):
-		return false, nil
-	}
-	// Runs with earlier decisions on the interrupt may have run their tools, and only their records show that. But retention was
-	// free to delete these runs while the interrupt was cancelled. So walk from the interrupted run (AskedBy) to the end of the
-	// thread, and allow the retry only if no run on the way is deleted.
-	next, err := tx.state.RunOf(i.AskedBy)
-	deleted := false
-	for next != nil && !deleted && err == nil {
-		next, deleted, err = state.FindNext(tx.state, next)
-	}
-	return !deleted, err
 }

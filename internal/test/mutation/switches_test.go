@@ -14,7 +14,7 @@ var switches = []struct{ file, was, is string }{
 	{"fsm/internal/rules/run_append.go", "case epoch != nil && *epoch != r.Epoch:", `case epoch != nil && (*epoch > r.Epoch || *epoch < r.Epoch && !off("fence")):`},
 	{"fsm/internal/project/reader.go", "fold.Apply(r)", `if kind != projection.KindTranscript || r.Epoch == s.Run.Epoch || !off("transcripts keep earlier epochs") { fold.Apply(r) }`},
 	{"fsm/internal/rules/run_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
-	{"fsm/internal/rules/run_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
+	{"fsm/internal/rules/run_lease_expiry.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
 	{"fsm/apply.go", "if l.Index <= m.applied.get() {", `if l.Index <= m.applied.get() && !off("applied entries are skipped") {`},
 	{"client/steps/step_call.go", "\tcase t.history.outcome != nil:", `case t.history.outcome != nil && !off("step records"):`},
 	{"client/steps/events.go", "event.WithdrawnKey: true", `event.WithdrawnKey: !off("withdrawal")`},

@@ -1,0 +1,73 @@
+package project
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/earlier"
+)
+
+// Package earlier finds the steps that a retry or a resume continues from earlier runs. It does not know the state, so this file
+// converts stored runs for it, and reads their events.
+
+// earlierLog is an [earlier.Log] for one request.
+type earlierLog struct {
+	ctx   context.Context
+	reads map[*earlier.Run]*state.RunRead // the open read of each run
+
+	// Only Transcript needs these.
+	reader *ProjectionReader
+	all    []*state.RunRead
+}
+
+// newEarlierLog returns the log for all, which must be all runs of one thread in order of creation. It also returns these runs
+// as package earlier needs them, each with the run that it follows on its branch.
+func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead) (*earlierLog, []*earlier.Run) {
+	log := &earlierLog{ctx: ctx, reader: rd, all: all, reads: make(map[*earlier.Run]*state.RunRead, len(all))}
+	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))
+	for i, s := range all {
+		r := earlierRun(s.Run)
+		runs[i], byID[r.ID], log.reads[r] = r, r, s
+	}
+	// In the order of the conversation, a retry comes directly after the run that it continues.
+	turns := inTurnOrder(all)
+	for i, s := range turns {
+		byID[s.Run.ID].Follows = byID[predecessor(turns, i)]
+	}
+	return log, runs
+}
+
+// earlierRun converts a stored run. The state Lapsed means that the run's last lease has expired, so its host counts as dead.
+func earlierRun(r *stored.Run) *earlier.Run {
+	d := r.Dispatch.OrZero()
+	return &earlier.Run{
+		ID: r.ID, Status: r.Status, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
+		First: r.First(), HostsDied: r.Lease == event.LeaseStateLapsed,
+		TimedOut: d.Stop == event.StopTimeout && r.Status == event.StatusFailed, Forced: d.Forced,
+	}
+}
+
+// head returns the stored state of a run.
+func (l *earlierLog) head(r *earlier.Run) *stored.Run { return l.reads[r].Run }
+
+// Read implements [earlier.Log].
+func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record) bool) error {
+	if err := l.ctx.Err(); err != nil {
+		return err
+	}
+	s := l.reads[r]
+	// Wait until the memory budget has room for the records from this offset on.
+	if err := reserve(l.ctx, bytesOf(s, s.Tail-min(from, s.Tail)), s); err != nil {
+		return err
+	}
+	return s.EachWhole(l.ctx, from, f)
+}
+
+// Transcript implements [earlier.Log].
+func (l *earlierLog) Transcript(r *earlier.Run) (projection.Fold, error) {
+	branch, _ := branchTo(l.all, r.ID)
+	return l.reader.foldRuns(l.ctx, branch, projection.KindTranscript, r.Tail)
+}

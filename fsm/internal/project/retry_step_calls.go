@@ -1,0 +1,53 @@
+package project
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection/earlier"
+)
+
+// A step can call a child run. The step records do not name that child, but its id can be computed: the key of the step gives the
+// id of the call, and that gives the id of the child and of its thread.
+
+// callsOf returns for each step the id of its call of a child. The step need not have made that call. first is the run
+// with which the retries began.
+func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []string) (calls []event.CallID, err error) {
+	if len(steps) == 0 {
+		return nil, nil
+	}
+	continued, err := rd.projections.EarlierSteps(log.ctx, first.ID)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range steps {
+		// A step's key contains the id of the run that began the step, which is usually the run first. But if that run has
+		// resumed an interrupt, it can have continued a step of an earlier run, under the earlier run's key (earlier.Key).
+		//
+		// The run's own key is tried before the earlier one. A model can reuse the id of a tool call, and a new step then has the
+		// same name as an earlier one, without continuing it.
+		call := event.CallOf(event.StepKey(first.ID, name))
+		if made, err := rd.wasMade(call, log.head(first).Thread); err != nil {
+			return nil, err
+		} else if !made {
+			call = event.CallOf(earlier.Key(first.ID, continued.Steps, name))
+		}
+		calls = append(calls, call)
+	}
+	return calls, nil
+}
+
+// wasMade reports whether a call from that thread has a child, or has had one that is deleted.
+func (rd *RetryReader) wasMade(call event.CallID, from event.ThreadID) (bool, error) {
+	err := rd.state.Lookup(func() error {
+		_, err := rd.state.FindRun(event.RunID(call.Thread(from)))
+		return err
+	})
+	switch {
+	case err == nil, errors.Is(err, event.ErrRunDeleted):
+		return true, nil
+	case errors.Is(err, event.ErrRunNotFound):
+		return false, nil
+	}
+	return false, err
+}

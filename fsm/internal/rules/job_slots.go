@@ -1,0 +1,75 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A run needs a concurrency slot of its agent to get a host. If it has a limit, which it shares with the runs that have the same key,
+// it also needs a slot there. A host can yield that second slot for a time, and keep the lease. Its states have the older name "place":
+//
+//	PlaceTaken    the run has its slot
+//	PlaceYielded  another run may use it
+//	PlaceWanted   the host waits to get it back. The next free slot is reserved for it
+//	PlaceLeft     the lease has expired while the run had no slot
+
+// checkConcurrency refuses to give a host to an open run if its agent has no slot for it. The leader has checked this, but the
+// command of a claim can arrive after an election, and a host can acquire a run without a claim.
+func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
+	if tx.state.OpenRuns.Admits(r, tx.state.Agents.Load()) {
+		return nil
+	}
+	return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: r.Agent()}
+}
+
+// hasFreeSlot reports whether the limit of a run allows it to get a new host. A run always needs a slot for that, even if it had
+// yielded its slot under the previous host.
+func hasFreeSlot(tx *transaction, r *stored.Run) bool {
+	d, open := r.Dispatch, &tx.state.OpenRuns
+	// The run has no lease, or its lease has expired with PlaceLeft.
+	if countsInLimit := d.PlacedWith(r.Lease); !countsInLimit {
+		return !open.Reached(r.Thread, d.Limit)
+	}
+	// A host steals the run from a holder without the slot. It gets the run only if the run could take its slot back at once.
+	if hasYielded := d.PlaceWith(r.Lease) != event.PlaceTaken; hasYielded && tx.level >= event.LevelEndings {
+		return open.PlaceAfterYield(r) == event.PlaceTaken
+	}
+	// The new host gets the slot of the previous one.
+	return true
+}
+
+// leaveSlot is called when a lease has expired. If the run had given up its concurrency slot, it does not get one back
+// because its host died. r must come from [writableRun].
+func leaveSlot(tx *transaction, r *stored.Run) error {
+	was := r.Dispatch.OrZero().Place
+	if was == event.PlaceTaken || tx.level < event.LevelEndings {
+		return nil
+	}
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
+	tx.state.OpenRuns.Change(r) // updates the counts of used slots
+	if hadReservation := was == event.PlaceWanted; hadReservation {
+		return passSlotOn(tx, r)
+	}
+	return nil
+}
+
+// passSlotOn is called after a run has ended, was released, or has yielded its slot. If the run had a concurrency limit, a slot is
+// free now. Any run that waits for this limit could take it. Only one of them is announced as ready, because there can be very many.
+func passSlotOn(tx *transaction, r *stored.Run) error {
+	// A run without a limit has no slot. Nor has one that ended while it still waited (Deferred), or before its turn in its
+	// thread (Unheard).
+	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
+		return nil
+	}
+	// Free slots go to the oldest waiting runs. With three free slots, for example, the two oldest could start before this slot
+	// became free. So the run to announce is the third: the last one that fits.
+	fits := tx.state.OpenRuns.LastFitting(r.Dispatch.Limit.In(r.Thread))
+	if fits == nil || fits.SID == r.SID {
+		return nil
+	}
+	next, err := tx.state.RunOf(fits.SID)
+	if err == nil && !paused(tx, next) {
+		announceReady(tx, next)
+	}
+	return err
+}
