@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { isDeepStrictEqual, promisify } from "node:util";
 import { runlog } from "../index.js";
-import { fromUIMessages } from "../src/ai-sdk/from-ui-messages.js";
-import { toUIMessages } from "../src/ai-sdk/to-ui-messages.js";
+import { fromUIMessages } from "../src/ai-sdk/messages/from-ui-messages.js";
+import { toUIMessages } from "../src/ai-sdk/messages/to-ui-messages.js";
 import { blocksOf, firstBlock, repository } from "./manual.js";
 import { kill, startCluster, until } from "./stage.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { watchedChat } from "../src/ai-sdk/ui-framework-chats.js";
+import { watchedChat } from "../src/ai-sdk/transport/ui-framework-chats.js";
 
 it("a chat with refs gets nothing of its earlier thread after its id has changed", () => {
   let resumes = 0;

@@ -1,0 +1,91 @@
+// A run that needs an approval ends with an interrupt, and the next run gets the decision. That run must execute the
+// approved call exactly once, with the input that the approver saw. This file finds the approved calls of a run, and
+// makes the run fail if the AI SDK would change or skip one.
+//
+// The `tracker` (approved-call-checks.js) does the failing, so that an agent cannot go on by catching the error.
+import { withoutOverruledDenials } from "../../conversation/overruled-denials.js";
+import { fallback } from "../../errors.js";
+import { tryParseJson } from "../../json.js";
+import { stepsSymbol } from "../../steps/scope.js";
+import { encode } from "../../value-codec.js";
+import { idIn, inputsOf, isExecutedElsewhere, partsFor } from "./approved-calls-in-prompt.js";
+import { markOf } from "../messages/event-metadata.js";
+/** @import { ApprovedCall, ApprovedCalls } from "../../steps/approved-call-checks.js" */
+/** @import { History, Steps } from "../../types.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
+
+/**
+ * Returns the calls that the run has approved.
+ * @param {any} run
+ * @param {() => Promise<History>} readHistory
+ */
+export async function approvedCallsOf(run, readHistory) {
+  const { runId } = run;
+  const steps = /** @type {Steps} */ (run[stepsSymbol]);
+  const resume = await steps.decisions();
+  // The host's credential can be limited to this one run. It may then not read the history.
+  const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
+  if (!history) return [];
+  return steps.approved.find(
+    withoutOverruledDenials(history, runId),
+    { runId, resume },
+    { isYes: (payload) => payload?.approved === true },
+  );
+}
+
+/**
+ * Returns the approved calls that the run has not executed yet. It fails the run if the program's own messages change
+ * one of them.
+ * @param {Steps} runSteps
+ * @param {AgentLoop} loop
+ * @param {ApprovedCall[]} calls
+ * @param {any} options
+ */
+export function dueCalls(runSteps, loop, calls, options) {
+  const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
+  const due = calls.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
+  for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
+  return due;
+}
+
+/**
+ * Checks the messages that a program has passed to `invoke`. It throws if the SDK would execute an approved call with
+ * another name or input than the approver saw.
+ * @param {ApprovedCalls} tracker
+ * @param {ApprovedCall} call
+ * @param {any[]} messages
+ */
+function checkGivenCall(tracker, call, messages) {
+  const { request, callPart, isDue } = partsFor(messages, call);
+  if (!isDue) return;
+  // Check both forms of the input (see `inputsOf`). They are compared as JSON values, as the log has them.
+  for (const input of [callPart.input, request.inputSchemaInput ?? callPart.input]) {
+    const given = { name: callPart.toolName, input: tryParseJson(encode(input ?? {}).json) };
+    const approvedInputs = inputsOf(call);
+    tracker.checkGiven(call, given, [approvedInputs.input, approvedInputs.inputSchemaInput, call.editedArgs]);
+  }
+}
+
+/**
+ * Records which approved calls the SDK must execute. The run fails if it ends without a result for one of them.
+ * @param {ApprovedCalls} tracker
+ * @param {ApprovedCall[]} calls
+ * @param {any} options of `streamText`
+ */
+export function expectCalls(tracker, calls, { tools, prompt, messages = prompt }) {
+  const given = Array.isArray(messages) ? messages : [];
+  for (const call of calls) {
+    const tool = tools?.[call.name];
+    const { id, interrupt } = call;
+    if (isExecutedElsewhere(tool, given, call)) {
+      // This run owes the call no result.
+      tracker.settled.add(id);
+    } else if (tool) {
+      tracker.expect(call);
+    } else if (markOf(interrupt).input !== undefined && partsFor(given, call).isDue) {
+      // The tool is missing. Only an approval request of the SDK stores `input` in its interrupt. So the SDK had the
+      // tool then, and a deploy has removed it since.
+      tracker.expect(call);
+    }
+  }
+}

@@ -1,0 +1,128 @@
+// Wraps the tools and the `repairToolCall` of the AI SDK, so that each of their calls is a step. After a takeover, the
+// SDK calls them again, and a finished call returns its stored result instead of running twice. (`repairToolCall` is
+// the SDK's callback that corrects an invalid tool call of the model.)
+import { StepFailed } from "../../steps/errors.js";
+import { encode } from "../../value-codec.js";
+import { outputMetadata } from "../messages/tool-result-metadata.js";
+/** @import { Attempt } from "../../types.js" */
+/** @import { AgentLoop } from "./agent-loop.js" */
+
+/**
+ * Returns a tool whose calls are steps. A tool of the frontend or of the provider stays as it is.
+ * @param {AgentLoop} loop the state of one `invoke`
+ * @param {string} name
+ * @param {any} tool
+ * @param {boolean} repeat whether a new host may run a call again that was cut off. The option `noRepeat` turns it off
+ */
+export function durableTool(loop, name, tool, repeat) {
+  if (!tool?.execute) return tool;
+  const { steps } = loop;
+  const stepOptions = {
+    repeat,
+    timeoutMs: steps.toolTimeoutMs,
+    // When the loop ends, a tool that still runs is stopped in the same way as by a timeout.
+    endsWith: steps.signal,
+    // `toModelOutput` gets the result before it becomes JSON, so types such as Date and Map must survive a takeover.
+    exact: tool.toModelOutput !== undefined,
+    metadata: outputMetadata,
+    // The step record stores what the tool changes in the SDK's context objects.
+    watch: { context: loop.context, tool: name },
+  };
+
+  const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
+    const { toolCallId } = options;
+    // This step stores the call's result, so the loop must not store it again when the SDK reports it.
+    loop.executed.add(toolCallId);
+    // Unless the SDK has timeouts for single tools, its signal aborts only when the whole loop must end.
+    if (!loop.limitsTools) steps.endWith(options.abortSignal);
+
+    // This run may have executed an approved call already.
+    const earlierOutcome = steps.reuse(toolCallId);
+    if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
+
+    const callTool = (/** @type {Attempt} */ attempt) => {
+      // The schema of the tool can have changed the model's input. The log then gets the call again, with this input.
+      const json = jsonOf(input);
+      if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
+      const { step } = attempt;
+      const abortSignal = signalForTool(loop, options.abortSignal, step);
+      return finalOutputOf(tool.execute(input, { ...options, abortSignal, step }));
+    };
+    // If the approver has edited the call's input, these events write the new input to the log.
+    const editEvents = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
+    return steps.tool(toolCallId, callTool, { ...stepOptions, edit: editEvents }).catch(rethrowAsRecorded);
+  };
+  return { ...tool, execute };
+}
+
+/**
+ * Returns the signal that a tool gets. A tool can have two timeouts: the SDK's (`limitsTools`) aborts `sdkSignal`, and
+ * runlog's (`toolTimeoutMs`) aborts `step.signal`. Both signals also abort when the loop ends.
+ * @param {AgentLoop} loop
+ * @param {AbortSignal} sdkSignal
+ * @param {{ signal: AbortSignal }} step
+ */
+function signalForTool(loop, sdkSignal, step) {
+  if (loop.steps.toolTimeoutMs === undefined) return sdkSignal;
+  return loop.limitsTools ? AbortSignal.any([sdkSignal, step.signal]) : step.signal;
+}
+
+/**
+ * Returns a `repairToolCall` whose calls are steps. The repaired call replaces the model's in the log.
+ * @param {AgentLoop} loop
+ * @param {(failure: any) => any} repair
+ */
+export function durableRepair(loop, repair) {
+  return (/** @type {any} */ failure) => {
+    const { toolCallId, providerMetadata } = failure.toolCall;
+    // If the id of the call was too long for the log, this metadata has the original one. The repaired call keeps it.
+    const idMetadata = providerMetadata?.runlog;
+    return loop.steps
+      .step(
+        `repair:${toolCallId}`,
+        async (attempt) => {
+          const call = await repair(failure);
+          if (!call) return null;
+          attempt.emit(...loop.changeOf({ ...call, toolCallId }));
+          if (!idMetadata) return { ...call, toolCallId };
+          return { ...call, toolCallId, providerMetadata: { ...call.providerMetadata, runlog: idMetadata } };
+        },
+        { endsWith: loop.steps.signal },
+      )
+      .catch(rethrowAsRecorded);
+  };
+}
+
+/**
+ * Returns the JSON for an input, or nothing if it has none. A schema can turn an input into any value.
+ * @param {unknown} input
+ */
+export function jsonOf(input) {
+  try {
+    return encode(input).json;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns the result of a tool. A tool that is a generator yields preliminary results before it.
+ * @param {any} returned
+ */
+async function finalOutputOf(returned) {
+  if (!returned?.[Symbol.asyncIterator]) return returned;
+  let last;
+  for await (const output of returned) last = output;
+  return last;
+}
+
+/**
+ * Rethrows an error. The SDK shows the model `error.toString()`, so for a failed step this returns only the message,
+ * which is the text that the log has.
+ * @param {unknown} error
+ * @returns {never}
+ */
+function rethrowAsRecorded(error) {
+  if (error instanceof StepFailed) error.toString = () => error.message;
+  throw error;
+}

@@ -1,0 +1,80 @@
+// An app can save each reply as a row in its own table. Several runs can write one reply, so each save has a `version`,
+// and the table keeps the highest. This file reads a reply as one run has left it, and computes that version.
+//
+// For example, run r1 wrote the previous reply. r2 began this reply and ended with an approval request, and r3
+// continued it. After r2, the version is 1. After r3, it is 2. In both, `startedAt` is that of r2, and `runBefore` is
+// r1.
+//
+// Retention can delete r2 and r3, and the app can then copy its row back into the log. The copy has a `rowVersion` in
+// its metadata, which is at least 2, and the count goes on from there. So versions can skip numbers, and `startedAt` is
+// new. If the cluster has also forgotten the thread, the count begins at 1 again, so the table can drop that save.
+import { readBranch } from "../../cluster/thread-and-branch-reads.js";
+import { fallback } from "../../errors.js";
+import { markOf } from "../messages/event-metadata.js";
+import { sourcedMessages, toUIMessages } from "../messages/to-ui-messages.js";
+/** @import { Client, Thread } from "../../types.js" */
+
+/**
+ * @typedef {Object} Row one version of a reply
+ * @property {any} message the UI message
+ * @property {string | undefined} questionId the id of the user message before it
+ * @property {number} version
+ * @property {number | undefined} startedAt of the reply's first run
+ */
+
+/**
+ * @typedef {Object} ReplyAtRunEnd a reply as it was at the end of a run, with the conversation before it
+ * @property {Row} row
+ * @property {any[]} uiMessages the last UI messages: user message, previous reply, user message, this reply
+ * @property {ReturnType<typeof sourcedMessages>} sources the AG-UI messages of each of them
+ * @property {string | undefined} runBefore the run before the reply's first
+ */
+
+/**
+ * Returns the reply as it was at the end of a run, or undefined if the conversation did not end with a reply then.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {string} runId
+ * @returns {Promise<ReplyAtRunEnd | undefined>}
+ */
+export async function replyAfterRun(log, thread, runId) {
+  const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
+  const { runIds } = branch;
+  const sources = sourcedMessages(branch);
+  const uiMessages = [...sources.keys()];
+  const message = uiMessages.at(-1);
+  if (message?.role !== "assistant") return undefined;
+  const lastMessageIdAfter = async (/** @type {string} */ id) => {
+    const lastTurn = await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(
+      fallback([], "run_deleted"),
+    );
+    return toUIMessages(lastTurn).at(-1)?.id;
+  };
+  // Count the runs of this reply, and not those of the whole branch. Retention can purge older runs between two saves,
+  // and that must not lower the version.
+  let first = runIds.length - 1;
+  while (first > 0 && (await lastMessageIdAfter(runIds[first - 1])) === message.id) first--;
+  const runsOfReply = runIds.length - first;
+  // If the reply's first run is gone, the start of this run stands in for it.
+  const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
+  const questionId = uiMessages.findLast(({ role }) => role === "user")?.id;
+  const version = copiedVersionOf(uiMessages, sources) + runsOfReply;
+  return { row: { message, questionId, version, startedAt }, uiMessages, sources, runBefore: runIds[first - 1] };
+}
+
+/**
+ * Returns the version from which the last reply continues if it was copied back from the table, and otherwise 0.
+ * @param {ReplyAtRunEnd["uiMessages"]} uiMessages
+ * @param {ReplyAtRunEnd["sources"]} sources
+ */
+function copiedVersionOf(uiMessages, sources) {
+  const userMessageAndReply = uiMessages.slice(-2).flatMap((message) => sources.get(message));
+  const copied = userMessageAndReply.findLast((source) => markOf(source).rowVersion !== undefined);
+  return markOf(copied).rowVersion ?? 0;
+}
+
+/**
+ * Reads a run. It gives null if the run is unknown or deleted.
+ * @type {(log: Client, runId: string) => ReturnType<Client["run"]>}
+ */
+export const runOf = (log, runId) => log.run(runId).catch(fallback(null, "run_deleted"));

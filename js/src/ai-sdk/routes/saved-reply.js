@@ -1,0 +1,107 @@
+// Implements `answerOf`, which returns a reply as an app saves it: as a row of its own table, with a version that grows
+// whenever the reply changes (saved-reply-version.js). If the run has changed the previous reply, it returns that, too.
+//
+// With the option `fromTable`, an app copies rows that the log lacks back into it. Such a *copied* reply has two fields
+// in the metadata that `markOf` reads: `answer` is its id, and `rowVersion` is an upper bound for the version of its
+// row.
+import { readBranch, readThread } from "../../cluster/thread-and-branch-reads.js";
+import { fallback } from "../../errors.js";
+import { checkName } from "../../options/value-checks.js";
+import { checkOptions } from "../../options/option-checks.js";
+import { createFilter } from "../replies/hidden-parts.js";
+import { markOf } from "../messages/event-metadata.js";
+import { replyAfterRun, runOf } from "./saved-reply-version.js";
+import { toUIMessages } from "../messages/to-ui-messages.js";
+/** @import { Client, Thread } from "../../types.js" */
+/** @import { ReplyAtRunEnd, Row } from "./saved-reply-version.js" */
+
+/**
+ * Returns the reply as a run has left it, or null if there is nothing to save: the run is gone, it has no reply, or an
+ * edit or a regeneration has replaced the reply. ai-sdk.d.ts describes the result.
+ * @param {Client} log
+ * @param {string} runId
+ * @param {import("../../../ai-sdk.js").HidingOptions} [options]
+ */
+export async function answerOf(log, runId, options) {
+  checkName("the run of answerOf", runId ?? null);
+  const hide = createFilter(checkOptions("answerOf", options));
+  const filtered = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
+  const run = await runOf(log, runId);
+  if (!run) return null;
+  // `inCluster` adds the tenant's prefix to an id.
+  const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
+  const idInCluster = log._tenant.inCluster(runId);
+  if (run.skipped) return null; // it has left the queue without starting
+  const atRunEnd = await replyAfterRun(log, thread, idInCluster).catch(fallback(undefined, "run_deleted"));
+  if (!atRunEnd) return null;
+  const message = await unlessReplaced(log, thread, idInCluster, atRunEnd.row.message);
+  if (!message) return null;
+  const previous = await updatedPreviousReply(log, thread, atRunEnd).catch(fallback(undefined, "run_deleted"));
+  return {
+    threadId: run.threadId,
+    ...atRunEnd.row,
+    message: filtered(message),
+    ...(previous && { previous: { ...previous, message: filtered(previous.message) } }),
+  };
+}
+
+/**
+ * Returns the reply if the newest branch has its run. Otherwise it returns the copy that `fromTable` has made on that
+ * branch, or undefined if an edit or a regeneration has replaced the reply.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {string} runId
+ * @param {any} message
+ */
+async function unlessReplaced(log, thread, runId, message) {
+  // Try the cheap checks first: the thread's newest run, and then the run ids of the newest branch.
+  if (thread.runs[0]?.runId === runId) return message;
+  const { runIds } = await readBranch(log._nodes, thread, { page: { turns: 1 } });
+  if (runIds.includes(runId)) return message;
+  const newest = await readBranch(log._nodes, thread);
+  const hasCopy = newest.messages.some((source) => markOf(source).answer === message.id);
+  return hasCopy ? toUIMessages(newest).find(({ id }) => id === message.id) : undefined;
+}
+
+/**
+ * Returns a new version of the previous reply, if the user message after it has given one of its calls an outcome.
+ *
+ * For example, reply a1 has ended with an approval request, and was saved with version 1. The user sends u2 instead of
+ * a decision, so the call counts as denied. The result is a1 with that denial, and version 2.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {ReplyAtRunEnd} atRunEnd
+ */
+async function updatedPreviousReply(log, thread, { row: next, uiMessages, sources, runBefore }) {
+  // The conversation ends with: user message, previous reply, user message, this reply.
+  const message = uiMessages.at(-3);
+  if (!message || callsOf(message).length === 0) return undefined;
+
+  // If the previous reply was copied back from the table, its last message has the version to continue from. The
+  // runs that wrote it are not on this branch, so it takes `startedAt` from the reply after it.
+  const { rowVersion } = markOf(sources.get(message)?.at(-1));
+  if (rowVersion !== undefined)
+    return { message, questionId: uiMessages.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
+
+  // Otherwise compare with the reply as its last run has left it. It has changed only if a call was still open then.
+  if (!runBefore) return undefined;
+  const { row } = (await replyAfterRun(log, thread, runBefore)) ?? {};
+  if (!row || !hadOpenCall(row, message.id)) return undefined;
+  // A reply whose last run has failed gets no new version.
+  if (hasFailed(await runOf(log, runBefore))) return undefined;
+  return { ...row, message, version: row.version + 1 };
+}
+
+const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
+  parts.filter(({ toolCallId }) => toolCallId !== undefined);
+
+/**
+ * Reports whether a row is a version of the reply with this id, and has a tool call without an outcome.
+ * @param {Row} row
+ * @param {string} replyId
+ */
+const hadOpenCall = ({ message }, replyId) =>
+  message.id === replyId && callsOf(message).some(({ state }) => !state.startsWith("output"));
+
+/** @param {{ status: string } | null} run */
+const hasFailed = (run) => run?.status === "failed" || run?.status === "lost";

@@ -1,0 +1,126 @@
+// Translates the UI message stream of the Vercel AI SDK into AG-UI events, for agents that do not use runlog's steps.
+// The stream consists of chunks, such as `text-delta`. In the names of chunks, a "step" is the SDK's word for one model
+// call with its tool calls. This file dispatches the chunks: ui-parts-to-ag-ui.js translates texts and tool calls, and
+// ui-stream-outcome.js builds the last event of the run.
+import { resultEvent } from "../../events.js";
+import { iterate } from "../../event-sources/source-iteration.js";
+import { metadataOf } from "../messages/event-metadata.js";
+import { outputMetadata } from "../messages/tool-result-metadata.js";
+import { PartTranslator } from "./ui-parts-to-ag-ui.js";
+import { StreamOutcome } from "./ui-stream-outcome.js";
+
+/**
+ * Translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.
+ * @param {any} source
+ * @param {string} runId
+ * @returns {AsyncGenerator<any, void, void>}
+ */
+export async function* agentEvents(source, runId) {
+  if (typeof runId !== "string" || runId === "")
+    throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
+  const isResult = typeof source?.toUIMessageStream === "function";
+  const stream = isResult ? source.toUIMessageStream({ sendSources: true }) : source;
+  const translation = new Translation(runId);
+  const chunks = { [Symbol.asyncIterator]: () => /** @type {AsyncIterator<any>} */ (iterate(stream)) };
+  for await (const chunk of chunks) {
+    yield* translation.of(chunk);
+    if (translation.ended) return;
+  }
+  yield* translation.end(isResult ? await source.steps : undefined);
+}
+
+/** Turns the chunks of one stream into the events of one run. */
+class Translation {
+  #parts;
+  #outcome = new StreamOutcome();
+  /** Whether an `abort` or `error` chunk has ended the run. */
+  ended = false;
+
+  /** @param {string} runId */
+  constructor(runId) {
+    this.#parts = new PartTranslator(runId);
+  }
+
+  /**
+   * Yields the events for one chunk.
+   * @param {any} chunk
+   * @returns {Generator<any, void, void>}
+   */
+  *of(chunk) {
+    const parts = this.#parts;
+    const outcome = this.#outcome;
+    switch (chunk.type) {
+      case "text-start":
+      case "reasoning-start":
+        return yield* parts.texts.start(chunk);
+      case "text-delta":
+      case "reasoning-delta":
+        return yield* parts.texts.addDelta(chunk);
+      case "text-end":
+      case "reasoning-end":
+        return yield* parts.texts.end(chunk);
+      case "tool-input-start":
+        return yield* parts.calls.start(chunk);
+      case "tool-input-delta":
+        return yield* parts.calls.addInput(chunk);
+      case "tool-input-available":
+        return yield* parts.calls.end(chunk);
+      case "tool-input-error":
+        yield* parts.calls.end(chunk);
+        return yield* this.#result({ toolCallId: chunk.toolCallId }, chunk.errorText, { failed: true });
+      case "tool-output-available":
+        if (!chunk.preliminary) yield* this.#result(chunk, chunk.output, outputMetadata(chunk.output));
+        return;
+      case "tool-output-error":
+        return yield* this.#result(chunk, chunk.errorText, { failed: true });
+      case "tool-output-denied":
+        return yield* this.#result(chunk, { status: "denied" }, { denied: true });
+      case "tool-approval-request":
+        return outcome.openApproval(chunk);
+      case "tool-approval-response":
+        return outcome.closeApproval(chunk);
+      case "start-step":
+        return parts.startStep();
+      case "finish-step":
+        return yield* parts.calls.finishStep();
+      case "reset-step":
+        return yield* parts.resetStep();
+      case "start":
+        return outcome.mergeMetadata(chunk);
+      case "finish":
+        return outcome.finish(chunk);
+      case "abort":
+        this.ended = true;
+        yield* parts.endAll();
+        return yield { type: "RUN_FINISHED", outcome: { type: "cancelled" } };
+      case "error":
+        this.ended = true;
+        return yield { type: "RUN_ERROR", message: chunk.errorText };
+    }
+    // AG-UI has no event for any other chunk, so it becomes a CUSTOM event. A `transient` chunk is not stored.
+    outcome.mergeMetadata(chunk);
+    if (!chunk.transient) yield parts.custom(chunk);
+  }
+
+  /**
+   * Yields the last events of the run.
+   * @param {any[]} [steps] the model calls, if the source is a result of `streamText`
+   * @returns {Generator<any, void, void>}
+   */
+  *end(steps) {
+    yield* this.#parts.endAll();
+    yield this.#outcome.terminalEvent(steps, (toolCallId) => this.#parts.calls.isWithdrawn(toolCallId));
+  }
+
+  /**
+   * Yields the TOOL_CALL_RESULT of a tool call, unless the call has a result already.
+   * @param {any} chunk
+   * @param {unknown} output
+   * @param {Record<string, unknown>} [resultMetadata] such as `{ failed: true }`
+   */
+  *#result({ toolCallId, providerMetadata }, output, resultMetadata) {
+    if (!this.#parts.calls.recordResult(toolCallId)) return; // the SDK may report an error twice
+    const { metadata: _, ...event } = resultEvent(toolCallId, output);
+    yield { ...event, messageId: `${toolCallId}:result`, ...metadataOf({ providerMetadata }, resultMetadata) };
+  }
+}
