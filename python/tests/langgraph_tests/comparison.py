@@ -22,8 +22,8 @@ import ledger
 import runlog
 from runlog._lease._append_sender import AppendSender
 from runlog.langgraph import invoke
-from runlog.langgraph._commit_batch import Commit
-from runlog.langgraph._state_store import StateStore
+from runlog.langgraph._state._commit_batch import Commit
+from runlog.langgraph._state._state_store import StateStore
 from stage import Stage
 
 

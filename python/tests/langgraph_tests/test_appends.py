@@ -15,7 +15,7 @@ import runlog
 from runlog._lease._append_sender import AppendSender
 from runlog.langgraph import invoke
 from runlog.langgraph._callback_handler_group import HandlerGroup
-from runlog.langgraph._state_store import StateStore
+from runlog.langgraph._state._state_store import StateStore
 from stage import Stage, until
 
 NODES = 10
@@ -93,7 +93,7 @@ def stored_channels(run: runlog.Run) -> list[str]:
 @pytest.fixture
 def endless_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     """Writes that expect a checkpoint are not stored without it."""
-    monkeypatch.setattr("runlog.langgraph._state_store._TURNS_TO_CHECKPOINT", 10**12)
+    monkeypatch.setattr("runlog.langgraph._state._state_store._TURNS_TO_CHECKPOINT", 10**12)
 
 
 @pytest.mark.usefixtures("endless_wait")

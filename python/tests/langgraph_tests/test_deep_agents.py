@@ -73,7 +73,7 @@ async def test_a_subagent_without_durable_tools_does_not_pay(stage: Stage) -> No
 
 
 async def test_without_that_rejection_it_would_pay_twice(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog.langgraph._durable_tools.ToolCalls.on_tool_start", lambda *_, **__: None)
+    monkeypatch.setattr("runlog.langgraph._tools._durable_tools.ToolCalls.on_tool_start", lambda *_, **__: None)
     agent = runs(deep_agent(Script(rounds=[[DELEGATE]]), [payments.pay], ["pay"], subagents=[clerk(Cashier())]))
     with ledger.holding(["pay"]):
         await stage.release_at(agent, run_id := await stage.ask(), "pay")

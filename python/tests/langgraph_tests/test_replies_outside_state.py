@@ -12,7 +12,7 @@ from graphs import runs
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from runlog.langgraph._state_store import StateStore
+from runlog.langgraph._state._state_store import StateStore
 from stage import Stage, until
 
 

@@ -13,7 +13,7 @@ from langgraph.prebuilt import ToolNode
 from langgraph.types import Send
 
 import runlog
-from runlog.langgraph._record_format import RecordFormat, SerializedValue
+from runlog.langgraph._state._record_format import RecordFormat, SerializedValue
 from seeds import seeds
 from stage import Stage, user_input
 

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 from graphs import runs, sequence
 
-from runlog.langgraph._checkpointer import Saver
-from runlog.langgraph._write_order import WriteOrder
+from runlog.langgraph._state._checkpointer import Saver
+from runlog.langgraph._state._write_order import WriteOrder
 from stage import Stage
 
 
@@ -43,7 +43,7 @@ async def test_readers_get_a_message_whose_thread_is_slow(stage: Stage, monkeypa
 
     order = WriteOrder()
     order._changed = Watched()
-    monkeypatch.setattr("runlog.langgraph._checkpointer.WriteOrder", lambda: order)
+    monkeypatch.setattr("runlog.langgraph._state._checkpointer.WriteOrder", lambda: order)
     monkeypatch.setattr(Saver, "put", fast)
     monkeypatch.setattr(Saver, "put_writes", slow)
     await stage.turn(calling())

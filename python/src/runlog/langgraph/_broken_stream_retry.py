@@ -19,9 +19,9 @@ from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
 from .._breaks import is_broken_stream
 from ._callback_handler_group import handlers_in
-from ._live_events import LiveEvents
 from ._private_api import extend_model_calls, without_stream
 from ._stream_end_detection import StreamProgress
+from ._transcript._live_events import LiveEvents
 
 
 def _with_retry(generate: Any) -> Any:

@@ -19,7 +19,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 
 from .._steps._execution import Execution
 from ._namespaces import graph_of, node_namespace
-from ._runtime_context import RuntimeContexts
+from ._state._runtime_context import RuntimeContexts
 
 
 class DrainHandler(BaseCallbackHandler):

@@ -15,9 +15,9 @@ from .._events import with_metadata
 from .._runtime._deferred_cancels import uninterrupted
 from .._steps._execution import Execution
 from .._warnings import warn_once
-from ._durable_tools import ToolCalls
-from ._messages_to_ag_ui import interrupt_text, progress_event
 from ._private_api import INTERRUPT
+from ._tools._durable_tools import ToolCalls
+from ._transcript._messages_to_ag_ui import interrupt_text, progress_event
 
 
 @dataclasses.dataclass

@@ -23,26 +23,26 @@ from .._rejected_attachments import read_rejected
 from .._run import Run
 from ._broken_stream_retry import StreamEndCheck
 from ._callback_handler_group import HandlerGroup
-from ._checkpoint_import import OldChat
-from ._decision_consent import Decisions
-from ._durable_tools import ToolCalls
+from ._checkpoint_import._chat_import import OldChat
 from ._graph_stream import GraphStream
-from ._invocation_checkpointer import InvocationSaver
-from ._live_events import LiveEvents
-from ._missing_tool_results import whole_conversation
+from ._input._missing_tool_results import whole_conversation
+from ._input._rejected_attachments import RejectedAttachments
+from ._input._steering import SteeringMessages
+from ._input._turn_input import TurnInput, has_messages, state_at
 from ._model_call_records import UsageRecorder
 from ._namespaces import OUTERMOST, Graph, graphs_down_to
-from ._pending_resume_values import unused_decisions
 from ._private_api import streaming_handler
-from ._rejected_attachments import RejectedAttachments
-from ._reopened_interrupts import ReopenedInterrupts
-from ._stale_decisions import check_decisions
-from ._state_store import StateStore
-from ._steering import SteeringMessages
-from ._subgraph_visibility import Subgraphs
-from ._tool_call_recovery import EarlierCalls
-from ._turn_input import TurnInput, has_messages, state_at
-from ._unsaved_replies import UnsavedReplies
+from ._resume._decision_consent import Decisions
+from ._resume._pending_resume_values import unused_decisions
+from ._resume._reopened_interrupts import ReopenedInterrupts
+from ._resume._stale_decisions import check_decisions
+from ._resume._tool_call_recovery import EarlierCalls
+from ._state._invocation_checkpointer import InvocationSaver
+from ._state._state_store import StateStore
+from ._tools._durable_tools import ToolCalls
+from ._transcript._live_events import LiveEvents
+from ._transcript._subgraph_visibility import Subgraphs
+from ._transcript._unsaved_replies import UnsavedReplies
 
 
 @dataclasses.dataclass(frozen=True)

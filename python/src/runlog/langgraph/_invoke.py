@@ -19,15 +19,15 @@ from .._option_names import flag_of, with_checked_options
 from .._prompt_sanitizing import without_untrusted
 from .._run import Run
 from .._warnings import warn_once
-from ._checkpoint_import import OldChat
-from ._checkpointer import Saver
+from ._checkpoint_import._chat_import import OldChat
+from ._input._turn_input import has_messages
 from ._invocation import Invocation, InvokeOptions
-from ._messages_to_ag_ui import result_for_caller
 from ._namespaces import Graph, with_subgraphs
-from ._state_store import StateStore
+from ._state._checkpointer import Saver
+from ._state._state_store import StateStore
+from ._state._whole_channel_values import stores_its_value
 from ._tool_node_wrapper import check_durable, check_names
-from ._turn_input import has_messages
-from ._whole_channel_values import stores_its_value
+from ._transcript._messages_to_ag_ui import result_for_caller
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:

@@ -21,8 +21,8 @@ from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape
 from ._namespaces import node_names
-from ._state_lineage import GRAPH_STEP
-from ._state_store import StateStore
+from ._state._state_lineage import GRAPH_STEP
+from ._state._state_store import StateStore
 
 # The prefix of the step names of all model calls, also of those inside a tool. It keeps them apart from other steps.
 # When a failed run is retried, the server takes a step's failure as handled if another step has finished after it. A

@@ -22,7 +22,7 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command
 
 from .._framework_versions import Framework
-from ._whole_channel_values import with_whole_values
+from ._state._whole_channel_values import with_whole_values
 
 LANGGRAPH = Framework("langgraph", oldest="1.1", newest="1.3")
 LANGGRAPH.warn_if_untested()

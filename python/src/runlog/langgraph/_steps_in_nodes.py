@@ -8,7 +8,7 @@ from langgraph.errors import GraphBubbleUp
 
 from .._steps._framework import Framework
 from ._drain import DrainHandler
-from ._state_store import StateStore
+from ._state._state_store import StateStore
 
 
 def framework_for_nodes(store: StateStore, drain: DrainHandler) -> Framework:

@@ -37,11 +37,11 @@ from .._option_names import with_checked_options
 from .._runtime._task_factory import current_run
 from .._runtime._threads import in_thread
 from .._warnings import warn_once
-from ._checkpointer import Saver
-from ._durable_tools import calls_of
 from ._event_loop_bridge import require_thread, wait_for
 from ._private_api import checkpointer_of, set_blocking_wrapper, wrappers_of
-from ._tool_call import Execute, Result
+from ._state._checkpointer import Saver
+from ._tools._durable_tools import calls_of
+from ._tools._tool_call import Execute, Result
 
 # How many nested functions are searched for `durable_tools`. create_agent adds a few for each middleware.
 _SEARCH_DEPTH = 100

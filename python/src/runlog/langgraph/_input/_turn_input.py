@@ -1,0 +1,131 @@
+"""Prepares the input with which a graph begins a new turn of a chat.
+
+The graph's state lasts from run to run, so the input has only what the state lacks. For example:
+
+    the last run                           the input for the user's next message `Q2`
+    has finished                           Q2
+    was lost during the tool call `c1`     a result for `c1`, Q2
+    was cancelled during the reply `A1`    the part of `A1` that the user has read, Q2
+
+If the user's code passes messages to `invoke`, these follow the results instead of the messages of the conversation.
+"""
+
+from typing import Any, NamedTuple
+
+from langchain_core.messages import ToolMessage
+
+from ..._api_types import JsonObject
+from ..._run import Run
+from .._checkpoint_import._chat_import import covered_by_copy
+from .._namespaces import Graph
+from .._state._checkpointer import Saver
+from .._state._whole_channel_values import replaces_by_id
+from ._conversation_tool_results import missing_results
+from ._finished_tool_writes import keep_writes
+from ._graph_input import from_conversation, is_from_subagent, new_for_graph, without_known
+from ._missing_tool_results import close_calls_of_subgraphs, publish_missing_results, whole_conversation
+from ._stopped_reply_recovery import stopped_replies
+from ._worker_messages import is_from_worker, without_workers
+
+
+class Turn(NamedTuple):
+    """The start of a turn."""
+
+    input: Any
+    new_message_ids: list[str]
+    """The ids of the conversation's messages that are new to the graph."""
+
+
+class TurnInput:
+    """Builds the inputs for one call of `invoke`. `graph` must have `saver` as its checkpointer."""
+
+    def __init__(self, run: Run[Any], graph: Graph, saver: Saver) -> None:
+        self._run, self._graph, self._saver = run, graph, saver
+        self._store = saver.store
+        self._held_run = saver.store.execution.held_run
+
+    async def prepare(self, input: Any) -> Turn:
+        """Completes the input that the user's code has passed. One without a list of messages stays unchanged."""
+        if input is None and "messages" not in self._graph.channels:
+            raise ValueError("the graph's state has no `messages`, so invoke needs an input")
+        new_messages = self.new_messages()
+        if input is None or has_messages(input):
+            input = await self._chat_input(input, new_messages)
+        if self._store.state.effects:  # the tool calls that failed runs had begun. Only their own turn needs them
+            self._store.deferred_operations.append(["effects", {}])
+        return Turn(input, [message["id"] for message in new_messages])
+
+    def new_messages(self) -> list[JsonObject]:
+        """Returns the messages of the conversation that the graph has neither got as input nor written."""
+        run_ids = {*self._store.run_ids, self._held_run.run_id}
+        return new_for_graph(self._run.messages, self._store.state.given_messages, run_ids)
+
+    async def _chat_input(self, input: Any, new_messages: list[JsonObject]) -> dict[str, Any]:
+        conversation = self._run.messages
+        checkpoint_id = self._store.state.newest_checkpoint(self._held_run.thread_id)
+        in_state = await self._messages_at(checkpoint_id)
+        was_invoked = any(self._store.state.invocations.values())
+
+        # A run has stopped either during tool calls, or during a reply.
+        results = missing_results(in_state, whole_conversation(self._store.execution))
+        partial_replies = [] if results else await stopped_replies(self._store, conversation, in_state)
+        lacking_ids = {message["id"] for message in (*new_messages, *partial_replies)}
+        if was_invoked:
+            await self._complete_calls(results)
+        elif checkpoint_id:
+            # No `invoke` has stored this checkpoint, so it is a copy from the app's old checkpointer. It has some of
+            # the messages already. Readers may lack its tool calls, so they get no results.
+            lacking_ids -= await covered_by_copy(self._saver)
+
+        if input is None:
+            input = {}
+            lacking = [message for message in conversation if message["id"] in lacking_ids]
+            messages = from_conversation(lacking, conversation)
+        else:
+            messages = self._filter_passed_messages(input["messages"], conversation, in_state)
+        chat_input = {**input, "messages": [*results, *self._without_rejected_attachments(messages)]}
+        # A subgraph that paused in the last run and gets no decision has open calls, too. They get error results.
+        await close_calls_of_subgraphs(self._saver, {result.tool_call_id for result in results})
+        return chat_input
+
+    async def _messages_at(self, checkpoint_id: str | None) -> Any:
+        state = await state_at(self._graph, self._held_run.thread_id, checkpoint_id) if checkpoint_id else {}
+        # The state of an `@entrypoint` of LangGraph's functional API is its result. That can be any value, or absent.
+        return state["messages"] if has_messages(state) else []
+
+    async def _complete_calls(self, results: list[ToolMessage]) -> None:
+        """Publishes the results of open calls, and makes the graph apply the state updates of finished tools."""
+        await publish_missing_results(self._saver, results)
+        finished_call_ids = {result.tool_call_id for result in results if result.status != "error"}
+        await keep_writes(self._saver, self._graph.channels, finished_call_ids)
+
+    def _filter_passed_messages(self, messages: list[Any], conversation: list[Any], in_state: list[Any]) -> list[Any]:
+        """Returns those of the messages from the user's code that the graph should get.
+
+        They can be the whole transcript. That also has the replies of *workers*: subgraphs outside the chat, such as
+        an agent inside a tool. The graph's model would take those for its own replies.
+        """
+        state_keeps_old_messages = replaces_by_id(self._graph.channels.get("messages"))
+        if state_keeps_old_messages:
+            chat_messages = without_workers(messages, in_state, is_from_worker)
+            return without_known(chat_messages, conversation, in_state)
+        # A worker's reply can have entered the chat, and this state can have dropped it since. So leave out only the
+        # replies that readers see apart from the chat, as those of a subagent.
+        return without_workers(messages, in_state, is_from_subagent)
+
+    def _without_rejected_attachments(self, messages: list[Any]) -> Any:
+        """Replaces the attachments that a model has rejected, except those that the user has just resent."""
+        self._saver.rejected.accept_resent_files(messages)
+        return self._saver.rejected.replace_in_copy(messages)
+
+
+def has_messages(value: Any) -> bool:
+    """Reports whether an input or a state has a list of messages."""
+    return isinstance(value, dict) and isinstance(value.get("messages"), list)
+
+
+async def state_at(graph: Graph, thread_id: str, checkpoint_id: str | None = None) -> dict[str, Any]:
+    """Returns a graph's state at a checkpoint, or the newest one."""
+    settings = {"thread_id": thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
+    values: dict[str, Any] = (await graph.aget_state({"configurable": settings})).values
+    return values

@@ -1,0 +1,189 @@
+"""The checkpointer of one call of `invoke`. It adds what LangGraph's checkpoints lack.
+
+For example, a node returns a reply, and changes the graph's runtime context. One append then has the node's writes, the
+change of the context, and the AG-UI events of the reply. So readers see a message exactly when the state has it.
+
+A person can change a decision after the run has failed. A *rollback* then returns the state to the interrupt, and
+*takes back* the later messages. The tool calls that had begun cannot be undone, and the state keeps them as *effects*.
+"""
+
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import (
+    BaseCheckpointSaver,
+    ChannelVersions,
+    Checkpoint,
+    CheckpointMetadata,
+    CheckpointTuple,
+    get_checkpoint_id,
+)
+
+from .._drain import DrainHandler
+from .._input._steering import SteeringMessages
+from .._namespaces import Graph, with_subgraphs
+from .._private_api import ERROR, INTERRUPT, allowed_classes, context_of
+from .._resume._rolled_back_tool_results import insert_taken_back
+from .._transcript._live_events import LiveEvents
+from .._transcript._message_events import ReaderUpdate
+from ._checkpointer import Saver, reusable_values, with_plain_values
+from ._record_format import Operation
+from ._runtime_context import RuntimeContexts
+from ._state_store import StateStore
+from ._stored_checkpoints import config_of, thread_and_namespace
+from ._untracked_middleware_state import LimitCounters
+
+
+class InvocationSaver(Saver):
+    """Replaces the checkpointer of a graph. It keeps the graph's serializer, and the classes that it may load."""
+
+    def __init__(
+        self, store: StateStore, graph: Graph, name: str, live_events: LiveEvents, steering: SteeringMessages
+    ) -> None:
+        """`name` identifies the call of `invoke` in its run."""
+        super().__init__(
+            store, graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
+        )
+        self._name, self._live_events, self._steering = name, live_events, steering
+        graphs = with_subgraphs(graph)
+        if classes := {cls for subgraph in graphs for cls in allowed_classes(subgraph)}:
+            self.with_allowlist(classes)
+        self._has_cache = any(subgraph.cache is not None for subgraph in graphs)  # a cache hit has no writes
+        self._edited: set[str] = set()  # the namespaces whose messages a node has changed in place
+        self._invoke_prefix: list[Any] = []  # of each `invoke` operation
+
+        self.contexts = RuntimeContexts(self, name)
+        """Stores and restores what nodes write into LangGraph's runtime context."""
+        self.drain = DrainHandler(store.execution, self.contexts, self.opened)
+        """Lets a host that shuts down wait until the writes of the running nodes are stored."""
+        self.limit_counters = LimitCounters(store, name)
+        """Stores the counters of LangChain's call limits."""
+        self._handles_counters = True
+
+    def begin_at(self, checkpoint_id: str | None) -> None:
+        """Sets the checkpoint at which the call of `invoke` has begun."""
+        self._invoke_prefix = ["invoke", self._name, checkpoint_id]
+
+    def invoke_operation(self, message_ids: list[str]) -> Operation:
+        """Returns the operation that records that checkpoint, and the ids of messages that the graph has got."""
+        return [*self._invoke_prefix, message_ids]
+
+    def omit_counters(self) -> None:
+        """Keeps the counters out of the final state, which the user gets."""
+        self._handles_counters = False
+
+    def first_step(self, namespace: str) -> int | None:
+        """Returns the superstep at which an earlier host has begun the graph, so that a takeover resets no limit."""
+        held_run = self.store.execution.held_run
+        continues = held_run.lease_number > 1 or held_run.is_retry
+        return self.stored.first_step_of_run(namespace) if continues else None
+
+    async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        thread, namespace = thread_and_namespace(config)
+        self.opened.add(namespace)
+        self.contexts.restore(namespace, context_of(config))
+        id = self._find_checkpoint(config)
+        if id is None:
+            return None
+        found = self.stored.get(thread, namespace, id)
+        if id == self.store.state.newest_checkpoint(thread, namespace):
+            return self._continue_at(found, namespace, id)
+        return found
+
+    async def aput(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        thread, namespace = thread_and_namespace(config)
+        checkpoint = with_plain_values(checkpoint)
+        parent_id, parent = get_checkpoint_id(config), self._parent_of(config)
+
+        # Add the messages that no node writes: those that a rollback has taken back, and new ones from the user.
+        restored = self._insert_taken_back(namespace, checkpoint)
+        steering_ids = await self._steering.add(namespace, parent_id, checkpoint) if parent_id else []
+
+        # `new_versions` has only the changes that LangGraph knows of.
+        changed_channels = {*new_versions, *restored}
+        if steering_ids or namespace in self._edited:
+            changed_channels.add("messages")
+        self._edited.discard(namespace)
+        reused = reusable_values(parent, changed_channels)
+        is_after_nodes = metadata.get("source") == "loop"  # and not after an input or `update_state`
+        update = self._update_for_checkpoint(
+            namespace, checkpoint, reused, may_be_cached=is_after_nodes and not restored
+        )
+
+        operations = [self._checkpoint_operation(config, checkpoint, metadata, reused)]
+        operations += [["told", namespace, channel] for channel in restored]  # the state has these messages again
+        if steering_ids:
+            operations.append(self.invoke_operation(steering_ids))
+        await self.store.commit(operations, update.events, corrections=update.corrections)
+        return config_of(thread, namespace, checkpoint["id"])
+
+    async def aput_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        _, namespace = thread_and_namespace(config)
+        expects_checkpoint = self._is_checkpoint_next(config, task_id, task_path)
+        self.write_order.written(task_id)
+        writes = self._with_edits(namespace, writes, task_id)
+        update = self._live_events.updates.of_writes(namespace, writes, task_id, task_path)
+
+        operations = self._writes_operations(config, writes, task_id)
+        operations += self.contexts.end_node(task_id, writes)
+        # A correction changes a message that readers have got. It must keep the arguments of effects.
+        corrections = [
+            correction._replace(started_calls=frozenset(self.store.state.effects)) for correction in update.corrections
+        ]
+        counters = self.limit_counters.take_unstored(namespace, task_id) if self._handles_counters else []
+        await self.store.commit(
+            operations, update.events, corrections=corrections, counters=counters, expects_checkpoint=expects_checkpoint
+        )
+        self.drain.writes_stored(task_id)
+
+    def _continue_at(self, saved: CheckpointTuple, namespace: str, id: str) -> CheckpointTuple:
+        """Prepares the checkpoint at which a graph continues. Readers have its messages and its writes already."""
+        # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
+        # decision from the writes, or the node would use it for two interrupts.
+        writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
+        self._live_events.updates.record_checkpoint(namespace, saved.checkpoint["channel_values"])
+        for _, channel, value in writes:
+            self._live_events.updates.record_writes(namespace, [(channel, value)])
+        counter_writes = self.limit_counters.writes(namespace) if self._handles_counters else []
+        return saved._replace(pending_writes=writes + counter_writes)
+
+    def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
+        """Adds a write for the messages that a guardrail has changed in place without returning them.
+
+        LangGraph's own result has such an edit, so the stored state needs it, too.
+        """
+        edited = self._live_events.edited_in_place(task_id)
+        if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
+            return writes
+        self._edited.add(namespace)
+        return [*writes, ("messages", edited)]
+
+    def _update_for_checkpoint(
+        self, namespace: str, checkpoint: Checkpoint, reused: Collection[str], *, may_be_cached: bool
+    ) -> ReaderUpdate:
+        """Records the messages of a checkpoint. It returns events only for messages that come from the node cache."""
+        values = {name: value for name, value in checkpoint["channel_values"].items() if name not in reused}
+        if self._has_cache and may_be_cached:
+            return self._live_events.updates.of_cached(namespace, values)
+        self._live_events.updates.record_checkpoint(namespace, values)
+        return ReaderUpdate()
+
+    def _insert_taken_back(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
+        """Puts messages that a rollback has removed into the checkpoint again, and returns the changed channels."""
+        changed = []
+        for (saved_namespace, channel), (last_id, stored) in self.store.state.taken_back_messages.items():
+            if saved_namespace != namespace:
+                continue
+            messages = checkpoint["channel_values"].get(channel)
+            if isinstance(messages, list) and insert_taken_back(messages, last_id, self.load(stored)):
+                changed.append(channel)
+        return changed

@@ -1,0 +1,214 @@
+"""Loads the state of a graph from the log, and appends changes to it.
+
+The state is the result of a list of *operations*, which step records carry. For example, a tool returns and its node
+ends:
+
+    {"step": "tool:c1#1", "graph": TEXT}   TEXT encodes ["tool_result", ...]
+    {"step": "%graph#2", "value": TEXT}    TEXT encodes ["writes", ...] and ["checkpoint", ...]
+
+`load` applies the operations of all runs of the branch in order. `commit` appends new ones, and then applies them. A
+TEXT can be decoded only after all earlier ones, so appends happen one at a time. Commits that arrive during an append
+are batched into the next one.
+"""
+
+import asyncio
+import functools
+from collections.abc import Sequence
+
+from ..._api_types import JsonObject
+from ..._cluster._api_paths import run_path
+from ..._steps._execution import Execution
+from .._resume._decision_consent import Decisions
+from .._resume._failed_resumes import FailedResumes
+from .._resume._run_decisions import RunDecisions
+from .._transcript._hidden_messages import HiddenMessages
+from .._transcript._message_corrections import Correction, correction_events
+from ._commit_batch import Commit, CounterUpdate, take_model_calls
+from ._graph_state import GraphState
+from ._record_format import Operation, RecordFormat
+from ._state_lineage import GRAPH_STEP, Chain, RunLink, StateLineage, encoded_operations
+from ._state_rollback_history import StateHistory
+
+# LangGraph stores a checkpoint right after the last writes of parallel nodes. These writes wait this many turns of the
+# event loop for it, to share its append. LangGraph needs fewer turns, but does not say when no checkpoint follows.
+_TURNS_TO_CHECKPOINT = 12
+
+
+class StateStore:
+    """The graph's state as one run sees it. All calls of `invoke` and `checkpointer` in the run share one store."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.execution = execution
+        self.invoking = False
+        """Whether `invoke` is running a graph. A run may invoke only one graph at a time."""
+        self.run_decisions = RunDecisions(execution)
+
+        # The state, and the records from which it was computed.
+        self.history = StateHistory()
+        self.format = RecordFormat()
+        self.hidden_messages = HiddenMessages()
+        """The messages of the state that readers have not got, such as drafts."""
+
+        # The runs that have written those records.
+        self.lineage: StateLineage | None = None
+        """Finds a run's *chain*: the runs on whose states it builds, with their records. `load` sets it."""
+        self.run_ids: list[str] = []
+        """The runs whose records were loaded, the oldest first."""
+        self.own_runs = {execution.held_run.run_id}
+        """This run, and the failed runs that it retries. The history attributes all their records to this run."""
+
+        # What the next append will store.
+        self.deferred_operations: list[Operation] = []
+        """Operations that need no append of their own. They go in front of the operations of the next commit."""
+        self.model_calls: list[JsonObject] = []
+        """Step records of finished model calls, with their token usage. Any thread may add to the list."""
+        self._open_batch: Commit | None = None  # the newest commit, until its append begins
+        self._lock = asyncio.Lock()  # held during the load and during each append
+
+        # The first record of this run links to the previous run, so that a reader notices a missing run.
+        self._previous_run: RunLink | None = None
+        self._record_count = 0  # how many records with operations this run has stored
+
+    @property
+    def state(self) -> GraphState:
+        """The current state. A rollback replaces this object."""
+        return self.history.state
+
+    def decisions(self) -> Decisions:
+        """Returns this run's decisions on the interrupts that the state has."""
+        return self.run_decisions.for_graph(self.state.raised_in)
+
+    def resume_values(self) -> Decisions:
+        """Returns `decisions` in the form in which the graph gets them."""
+        return self.run_decisions.as_resume_values(self.state.raised_in)
+
+    def failed_resumes(self) -> FailedResumes:
+        """Returns the lookup for the runs that have resumed the state's interrupts, and failed."""
+        assert self.lineage is not None
+        return FailedResumes(self.execution, self.lineage, self.state.raised_in)
+
+    async def load(self) -> None:
+        """Computes the state from the records of the branch. Only the first call does anything."""
+        async with self._lock:
+            if self.lineage:
+                return
+            lineage = await StateLineage.read(self.execution)
+            if self.execution.journal.has_decisions:
+                await self.run_decisions.read_interrupts()
+            self.own_runs = lineage.own_runs
+            chain = lineage.of_branch()
+            self._build(chain)
+            # Suppose that `r1` has raised an interrupt, and `r2` has resumed it and failed. If this run resumes it from
+            # `r1` again, `r2` is its *sibling*, outside its branch. This run must know which tools have run there, so
+            # it builds on the state of `r2`.
+            is_first_to_store = self.own_runs.isdisjoint(chain)
+            if is_first_to_store and self.decisions():
+                sibling_chain = await FailedResumes(self.execution, lineage, self.state.raised_in).sibling_of(chain)
+                if sibling_chain:
+                    self._build(sibling_chain)
+            self.lineage = lineage
+
+    def _build(self, chain: Chain) -> None:
+        """Resets the state, and applies the records of each run in `chain`."""
+        self.history = StateHistory()
+        self.format = RecordFormat()
+        self.run_ids = [*chain]
+        for run_id, records in chain.items():
+            for record in records:
+                self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
+            # Prepare the next record that this host stores: its number, and its link to the previous run.
+            count = sum(1 for record in records if encoded_operations(record))
+            if run_id == self.execution.held_run.run_id:
+                self._record_count = count  # the numbers continue after those of earlier hosts
+            else:
+                self._previous_run = RunLink(run_id, count)  # the last other run of the chain wins
+
+    def _apply(self, record: JsonObject, run_id: str) -> None:
+        encoded = encoded_operations(record)
+        operations = self.format.decode(encoded) if encoded else []
+        self.hidden_messages.read(record.get("withheld", ()))
+        self.history.add(run_id, record, operations)
+
+    async def commit(
+        self,
+        operations: list[Operation],
+        events: Sequence[JsonObject] = (),
+        record: JsonObject | None = None,
+        *,
+        corrections: Sequence[Correction] = (),
+        counters: Sequence[CounterUpdate] = (),
+        expects_checkpoint: bool = False,
+    ) -> None:
+        """Stores operations and events in one append, and applies the operations.
+
+        `record` is the step record of a tool that carries the operations. `corrections` edit messages that readers
+        already have. `counters` are those of LangChain's call limit middleware.
+
+        With `expects_checkpoint`, the append waits briefly so that the next checkpoint can share it. The append
+        continues if the caller is cancelled, because later records could not be decoded without this one.
+        """
+        commit = Commit(
+            [*self.deferred_operations, *operations], [*events], record, corrections, [*counters], expects_checkpoint
+        )
+        self.deferred_operations = []
+        # Join the batch that waits for its append, or else open a new one.
+        if not (self._open_batch and self._open_batch.join(commit)):
+            commit.stored = asyncio.create_task(self._store_batch(commit))
+            self._open_batch = commit
+        await asyncio.shield(self._open_batch.stored)
+
+    async def _store_batch(self, commit: Commit) -> None:
+        """Waits for the earlier appends and for an expected checkpoint. Then it closes the batch and appends it."""
+        async with self._lock:
+            for _ in range(_TURNS_TO_CHECKPOINT):
+                if self._open_batch is not commit or not commit.expects_checkpoint:
+                    break
+                await asyncio.sleep(0)
+            if self._open_batch is commit:
+                self._open_batch = None
+            # `split` takes the bytes of the values out of the operations. Each append then stores as many as fit.
+            operations = self.format.split(commit.operations)
+            while not self.format.fits():
+                # Store a part of the bytes first, without operations.
+                await self._append(Commit(), self.format.split([]))
+            await self._append(commit, operations)
+
+    async def _append(self, commit: Commit, operations: str) -> None:
+        """Makes one append. `operations` is the JSON that `RecordFormat.split` has returned."""
+        encoded = self.format.encode(operations)
+        record = self._record_for(commit, encoded)
+        events = [*take_model_calls(self.model_calls), *commit.events]
+        make_corrections = functools.partial(self._correction_events, commit.corrections)
+        await self.execution.commit(events, record, make_corrections if commit.corrections else None)
+        self._record_count += 1
+        self._apply(record, self.execution.held_run.run_id)
+
+    def _record_for(self, commit: Commit, encoded: str) -> JsonObject:
+        record: JsonObject
+        if commit.record:
+            record = {**commit.record, "graph": encoded}
+        else:
+            record = {"step": f"{GRAPH_STEP}#{self._record_count + 1}", "value": encoded}
+        if self._previous_run and self._record_count == 0:
+            record["after"] = [*self._previous_run]
+        if commit.counters:
+            record["counters"] = commit.counters
+        if digests := self.hidden_messages.take_unstored():
+            record["withheld"] = digests
+        return record
+
+    async def _correction_events(self, corrections: Sequence[Correction]) -> list[JsonObject]:
+        """Turns corrections into events. These depend on the stored transcript."""
+        held_run = self.execution.held_run
+        branch = await self.execution.nodes.read(
+            run_path(held_run.run_id, "/transcript"), scope="branch", retry_timeout=held_run.retry_timeout
+        )
+        events = correction_events(corrections, branch["messages"], held_run.run_id)
+        self.execution.journal.add_events(events)
+        return events
+
+    async def flush(self) -> None:
+        """Returns when the earlier commits have ended."""
+        await asyncio.sleep(0)  # lets their tasks start, and queue for the lock before this one
+        async with self._lock:
+            pass

@@ -1,0 +1,141 @@
+"""Streams the text of a graph's models to the readers of its run, as a callback handler of LangChain.
+
+For example, the node `agent` calls a model, and LangChain calls these methods:
+
+    on_chain_start        the node begins
+    on_chat_model_start   an empty reply begins
+    on_llm_new_token      readers get "Hel", and then "lo"
+    on_llm_end            the model has finished. The reply stays open, because the node can still change or drop it
+    on_chain_end          the node has returned
+
+The checkpointer then gets the end of the reply and its tool calls from `updates`, and stores them with the node's
+writes. If the model or the node fails instead, the text is withdrawn.
+
+Each `run_id` is LangChain's id of a model call, a tool or a node, and not that of a runlog run. A *namespace* is the
+path of a running node, such as `outer:TASK_ID|agent:TASK_ID`.
+"""
+
+import threading
+import uuid
+from typing import Any
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import BaseMessage
+from langchain_core.outputs import ChatGeneration, LLMResult
+from langgraph.constants import TAG_NOSTREAM
+from langgraph.errors import ParentCommand
+
+from ..._steps._execution import Execution
+from .._namespaces import graph_of, node_namespace
+from ._hidden_messages import HiddenMessages
+from ._known_messages import KnownMessages
+from ._messages_to_ag_ui import VisibleMessage, ensure_call_ids, visible_form
+from ._provisional_replies import StreamedReplies
+from ._reader_updates import ReaderUpdates
+from ._subgraph_visibility import Subgraphs
+from ._unsaved_replies import UnsavedReplies
+
+_MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
+
+
+class LiveEvents(BaseCallbackHandler):
+    """The handler for one call of `invoke`. Synchronous nodes call it from their threads."""
+
+    run_inline = True
+
+    def __init__(
+        self,
+        execution: Execution,
+        unsaved_replies: UnsavedReplies,
+        subgraphs: Subgraphs,
+        hidden_messages: HiddenMessages,
+    ) -> None:
+        lock = threading.RLock()
+        self._subgraphs = subgraphs
+        self._replies = StreamedReplies(execution, lock, has_chat=subgraphs.has_chat)
+        known = KnownMessages(subgraphs, hidden_messages)
+        self.updates = ReaderUpdates(execution, known, self._replies, unsaved_replies, lock)
+        self._running_nodes: dict[uuid.UUID, str] = {}  # their namespaces
+        self._hidden_calls: dict[uuid.UUID, str] = {}  # the graph's namespace for model calls that readers lack
+        self._in_tools: set[uuid.UUID | None] = set()  # the tools, and all that runs inside them
+        # By task id: the messages that a middleware node has got, each with a copy that reveals in-place edits.
+        self._middleware_inputs: dict[str, list[tuple[BaseMessage, VisibleMessage]]] = {}
+
+    def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        if details.get("parent_run_id") in self._in_tools:
+            self._in_tools.add(run_id)
+        if not (namespace := node_namespace(details)):
+            return  # this chain is not a node
+        self._running_nodes[run_id] = namespace
+        graph = graph_of(namespace)
+        if run_id in self._in_tools:
+            self._subgraphs.record_in_tool(graph)
+
+        state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})  # it can also be an object
+        node, _, task_id = namespace.rpartition(":")
+        self.updates.record_node_input(graph, task_id, state)
+        if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
+            self._middleware_inputs[task_id] = [
+                (message, visible_form(message)) for message in messages if isinstance(message, BaseMessage)
+            ]
+
+    def on_tool_start(self, serialized: Any, input_str: str, *, run_id: uuid.UUID, **_: Any) -> None:
+        self._in_tools.add(run_id)
+
+    def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        metadata = details.get("metadata") or {}
+        # The model calls of middleware summarize or check messages, so their replies are not for readers.
+        is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)
+        namespace = metadata.get("langgraph_checkpoint_ns", "")
+        if TAG_NOSTREAM in (details.get("tags") or ()) or is_middleware:
+            self._hidden_calls[run_id] = graph_of(namespace)
+            return
+        subagent = self._subgraphs.subagent_at(graph_of(namespace))
+        # In a chat, the text of a subagent or of a model inside a tool is not the reply to the user.
+        is_internal = self._subgraphs.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
+        self._replies.begin(run_id, namespace, subagent, is_internal=is_internal)
+
+    def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
+        if reply := self._replies.get(run_id):
+            delta = str(chunk.message.text if isinstance(chunk, ChatGeneration) else token)
+            self._replies.write(reply, delta)
+
+    def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
+        generation = next((generation for choices in response.generations for generation in choices), None)
+        if not isinstance(generation, ChatGeneration):
+            return
+        ensure_call_ids(generation.message)
+        if reply := self._replies.get(run_id):
+            reply.id_in_graph = generation.message.id
+        elif self._subgraphs.has_chat:  # the reply has not streamed to readers
+            self.updates.hide(self._hidden_calls.pop(run_id, ""), generation.message)
+
+    def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+        self._replies.withdraw(run_id)
+
+    def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
+        """If a node returns nothing, the texts that it has streamed are its output, and stay."""
+        is_empty = outputs is None or (isinstance(outputs, dict) and not outputs)
+        namespace = self._running_nodes.pop(run_id, None)
+        if namespace and is_empty:
+            self._replies.mark_as_node_output(namespace)
+
+    def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+        """Withdraws the text of a node that fails or pauses, as it may run again. A ParentCommand is no failure."""
+        namespace = self._running_nodes.pop(run_id, None)
+        if namespace and not isinstance(error, ParentCommand):
+            self.withdraw(namespace)
+
+    def restart(self, run_id: uuid.UUID) -> None:
+        """Withdraws the text of a model call that begins again."""
+        self._replies.restart(run_id)
+
+    def withdraw(self, namespace: str = "") -> None:
+        """Withdraws the texts of a node that has not finished, by default those of all such nodes."""
+        self._replies.withdraw_all(namespace)
+
+    def edited_in_place(self, task_id: str) -> list[BaseMessage]:
+        """Returns the messages that a middleware node has changed in its input."""
+        return [
+            message for message, before in self._middleware_inputs.pop(task_id, ()) if visible_form(message) != before
+        ]

@@ -1,0 +1,131 @@
+"""Computes the AG-UI events for the messages that a finished node has written.
+
+Readers have got the texts of the node's models while these streamed, but the node can write something else. Suppose
+that a model has streamed "Hello":
+
+    the node writes            the streamed text is
+    the message "Hello"        ended
+    the message "Hello, Ann"   withdrawn, and readers get the new text
+    nothing at all             ended, because it is the node's output
+    {"is_safe": true}          an *unsaved reply*. Readers keep it only until the graph has a real reply
+
+The *chat* is the channel `messages` of the outermost graph. Each `namespace` is the path of the node's graph.
+"""
+
+from dataclasses import dataclass, field
+
+from langchain_core.messages import AIMessage, ToolMessage
+
+from ..._api_types import JsonObject
+from ..._events import of_subagent
+from ..._lease._live_message import LiveMessage
+from ..._steps._execution import Execution
+from .._input._worker_messages import WORKER_METADATA
+from ._known_messages import KnownMessages
+from ._message_corrections import Correction
+from ._message_diff import Changes, NewMessage
+from ._messages_to_ag_ui import visible_form
+from ._provisional_replies import StreamedReply, new_reply_message
+from ._tool_result_events import ToolResultEvents
+from ._unsaved_replies import UnsavedReplies
+
+
+@dataclass
+class ReaderUpdate:
+    """What readers get in the same append as a checkpoint or a node's writes."""
+
+    events: list[JsonObject] = field(default_factory=list)
+    corrections: list[Correction] = field(default_factory=list)
+    """Edits of messages that readers have already."""
+
+
+class MessageEvents:
+    """Computes the events for one call of `invoke`. It is not thread-safe."""
+
+    def __init__(
+        self, execution: Execution, known: KnownMessages, results: ToolResultEvents, unsaved_replies: UnsavedReplies
+    ) -> None:
+        self._execution, self._results, self._unsaved_replies = execution, results, unsaved_replies
+        self._subgraphs, self._hidden_messages = known.subgraphs, known.hidden
+        self._has_real_reply = False
+
+    def of_node(self, namespace: str, changes: Changes, streamed: list[StreamedReply]) -> ReaderUpdate:
+        """Returns the events for a node's new messages, and ends all texts that its models have streamed."""
+        update = ReaderUpdate(corrections=[*changes.corrections])
+        unwritten = streamed
+        has_published = False
+        for new in changes.new:
+            if isinstance(new.message, AIMessage):
+                source = _source_of(new.message, unwritten)
+                if self._is_for_readers(namespace, new, is_streamed=source is not None):
+                    unwritten = [reply for reply in unwritten if reply is not source]
+                    update.events += self._assistant_events(namespace, new, source)
+                    has_published = True
+                else:
+                    self._hidden_messages.add(visible_form(new.message))
+            elif isinstance(new.message, ToolMessage):
+                if events := self._results.events(namespace, new.message, update.events):
+                    update.events += events
+                elif correction := self._results.correction(namespace, new.message):
+                    update.corrections.append(correction)
+
+        for reply in unwritten:
+            update.events += self._end_unwritten(reply, node_has_published=has_published)
+        if self._has_real_reply:
+            update.events += self._unsaved_replies.take_withdrawals()
+        return update
+
+    def _is_for_readers(self, namespace: str, new: NewMessage, *, is_streamed: bool) -> bool:
+        """Reports whether readers get an assistant message."""
+        visible = visible_form(new.message)
+        if new.is_in_chat:
+            return True
+        if visible.calls:
+            return is_streamed or visible not in self._hidden_messages
+        if not is_streamed:
+            return False  # it could be the copy of a reply that was hidden from readers
+        # They would mistake any other text for the reply to the user.
+        return new.channel == "messages" or bool(self._subgraphs.subagent_at(namespace))
+
+    def _assistant_events(self, namespace: str, new: NewMessage, source: StreamedReply | None) -> list[JsonObject]:
+        """Returns the events that end the text of a message, and those of its tool calls."""
+        visible = visible_form(new.message)
+        self._has_real_reply |= bool(visible.text)
+        if not source and not visible.calls and self._unsaved_replies.is_left_by_earlier_run(visible.text):
+            return []  # readers still have this text, for example as a draft that is approved now
+        subagent = self._subgraphs.subagent_at(namespace)
+        # A later turn must keep messages outside the chat out of the graph's input. Those of a subagent can be
+        # recognized already, and the others get a mark.
+        metadata = None if new.is_in_chat or subagent else WORKER_METADATA
+        live = self._live_message_with(visible.text, subagent, source)
+        events = [event for call in visible.calls for event in call.events(live.id, metadata)]
+        return live.end(metadata) + [of_subagent(event, subagent) for event in events]
+
+    def _live_message_with(self, text: str, subagent: str | None, source: StreamedReply | None) -> LiveMessage:
+        """Returns the streamed message if it has this text and this subagent. Otherwise a new message replaces it."""
+        if source and source.text == text and source.message.subagent == subagent:
+            return source.message
+        if source:
+            source.message.withdraw()
+        live = new_reply_message(self._execution, subagent)
+        live.write_whole(text)
+        return live
+
+    def _end_unwritten(self, reply: StreamedReply, *, node_has_published: bool) -> list[JsonObject]:
+        """Ends a streamed text for which readers get no message. `node_has_published` means that they get another."""
+        has_chat = self._subgraphs.has_chat
+        # In a graph without a chat, any text can be the reply.
+        is_real_reply = reply.is_node_output or (not has_chat and not node_has_published)
+        if not is_real_reply:
+            return self._unsaved_replies.end(reply.message, has_real_reply=node_has_published or self._has_real_reply)
+        events = reply.message.end(WORKER_METADATA if has_chat else None)
+        self._has_real_reply |= reply.message.started
+        return events
+
+
+def _source_of(message: AIMessage, streamed: list[StreamedReply]) -> StreamedReply | None:
+    """Returns the streamed reply from which a message comes. It compares the ids, and then the texts."""
+    text = str(message.text)
+    by_id = (reply for reply in streamed if reply.id_in_graph == message.id)
+    by_text = (reply for reply in streamed if text and reply.text == text)
+    return next(by_id, None) or next(by_text, None)

@@ -1,0 +1,130 @@
+"""Computes what the readers of a run get when a node or a tool of its graph has ended.
+
+For example, a node reads the message `Q1`, and returns `Q1 A1`:
+
+1. The node begins. `record_node_input` records that `Q1` is not new.
+2. The node ends. `of_writes` finds that `A1` is new, and returns its events.
+3. The checkpointer stores these events in one append with the node's writes.
+
+Each `namespace` is the path of the graph in which the node or the tool runs.
+"""
+
+import threading
+from collections.abc import Sequence
+from typing import Any
+
+from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
+from langgraph.constants import START
+
+from ..._api_types import JsonObject
+from ..._steps._execution import Execution
+from .._private_api import ERROR, INTERRUPT
+from ._edited_tool_calls import corrections_if_outdated, message_with_call
+from ._known_messages import KnownMessages, MessagesByChannel
+from ._message_corrections import Correction
+from ._message_diff import diff_writes
+from ._message_events import MessageEvents, ReaderUpdate
+from ._messages_to_ag_ui import ensure_call_ids, visible_form
+from ._provisional_replies import StreamedReplies
+from ._tool_result_events import ToolResultEvents
+from ._unsaved_replies import UnsavedReplies
+
+_NOT_WRITTEN_YET = ""  # the channel name for a message that is in no channel of the graph's state
+
+
+class ReaderUpdates:
+    """Serves one call of `invoke`. Any thread may call it."""
+
+    def __init__(
+        self,
+        execution: Execution,
+        known: KnownMessages,
+        streamed: StreamedReplies,
+        unsaved_replies: UnsavedReplies,
+        lock: threading.RLock,
+    ) -> None:
+        self._execution, self._known, self._streamed, self._lock = execution, known, streamed, lock
+        self.results = ToolResultEvents(execution, known)
+        self._events = MessageEvents(execution, known, self.results, unsaved_replies)
+        self._node_inputs: dict[str, MessagesByChannel] = {}  # by task id
+
+    # What readers get.
+
+    def of_writes(
+        self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> ReaderUpdate:
+        """Returns the events and corrections for the writes of a node."""
+        node_input = self._node_inputs.pop(task_id, {})
+        if any(channel in (ERROR, INTERRUPT) for channel, _ in writes):
+            self._streamed.withdraw_all(task_id)  # the node has failed or paused, and may run again
+            return ReaderUpdate()
+        if task_path.endswith(START):  # these writes are the input of a graph, which is not new to readers
+            self.record_writes(namespace, writes)
+            return ReaderUpdate()
+        # Only the last message gets new tool call ids. Results can already refer to the ids of an earlier message.
+        for _, value in writes:
+            last = value[-1] if isinstance(value, list) and value else value
+            if isinstance(last, AIMessage):
+                ensure_call_ids(last)
+        with self._lock:
+            replies = self._streamed.take(task_id)
+            reply_ids = {reply.id_in_graph for reply in replies}
+            changes = diff_writes(self._known, namespace, writes, node_input=node_input, reply_ids=reply_ids)
+            self._streamed.finish(replies)
+            return self._events.of_node(namespace, changes, replies)
+
+    def of_cached(self, namespace: str, values: dict[str, Any]) -> ReaderUpdate:
+        """Like `of_writes`, for the values of a checkpoint. LangGraph stores no writes for a cached node."""
+        with self._lock:
+            self._known.record_converted(namespace, values)
+            changes = diff_writes(self._known, namespace, [*values.items()], node_input={}, reply_ids=set())
+            self._streamed.finish([])
+            return self._events.of_node(namespace, changes, [])
+
+    def of_tool_result(self, namespace: str, result: ToolMessage) -> list[JsonObject]:
+        """Returns the event with a tool's result, unless the call has one."""
+        with self._lock:
+            return self.results.events(namespace, result)
+
+    def of_earlier_call(self, call_id: str, edit: JsonObject | None, *, has_interrupted: bool) -> list[Correction]:
+        """Returns a correction if an earlier run has published a call with other arguments than its tool gets now."""
+        with self._lock:
+            in_graph = message_with_call(self._known, call_id, edit)
+        transcript = self._execution.branch["messages"]
+        return corrections_if_outdated(transcript, call_id, in_graph, has_interrupted=has_interrupted)
+
+    # The messages that are not new when a node writes them.
+
+    def record_node_input(self, namespace: str, task_id: str, state: dict[str, Any]) -> None:
+        with self._lock:
+            self._node_inputs[task_id] = self._known.record_state(namespace, {**state}, is_checkpoint=False)
+
+    def record_checkpoint(self, namespace: str, values: dict[str, Any]) -> None:
+        with self._lock:
+            self._known.record_state(namespace, values, is_checkpoint=True)
+
+    def record_writes(self, namespace: str, writes: Sequence[tuple[str, Any]]) -> None:
+        """Records writes that readers have got already."""
+        with self._lock:
+            diff_writes(self._known, namespace, writes, node_input={}, reply_ids=set())
+
+    def record_results(self, namespace: str, results: list[ToolMessage]) -> None:
+        with self._lock:
+            self._known.record_state(namespace, {_NOT_WRITTEN_YET: results}, is_checkpoint=False)
+
+    def knows(self, message: Any) -> bool:
+        return message in self._known
+
+    # The replies that readers do not get.
+
+    def hide(self, namespace: str, reply: BaseMessage) -> None:
+        """Hides a reply. The results of its tool calls are hidden, too, even if no node writes that reply."""
+        visible = visible_form(reply)
+        self._known.hidden.add(visible)
+        if visible.calls:
+            with self._lock:
+                self._known.record_state(namespace, {_NOT_WRITTEN_YET: reply}, is_checkpoint=False)
+
+    def is_call_hidden(self, namespace: str, call_id: str) -> bool:
+        with self._lock:
+            return self._known.is_call_hidden(namespace, call_id)
