@@ -23,8 +23,8 @@ from ._api_format import (
 from ._built_in_tools_and_sources import ReplyExtra
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._provider_json import id_in, objects_in, overlay, sum_of, texts_of, without_none
-from ._stale_thinking import digest_of, setup_digest_of
 from ._stream_compaction import DeltaPatterns
+from ._thinking_digests import digest_of, setup_digest_of
 
 
 class AnthropicFormat(ApiFormat):

@@ -6,8 +6,8 @@ it has ended. Each poll is a step. The first one that finds the end puts the rep
 
 from .._api_types import JsonObject
 from .._steps._execution import Execution
+from ._earlier_replies import earlier_replies
 from ._request_recognition import BackgroundResponse
-from ._step_names import earlier_replies
 
 
 class BackgroundResponses:

@@ -1,19 +1,15 @@
 """Runs one HTTP request to a model as a step, whose value is the reply.
 
-1. The tool results in the request are stored, if the conversation lacks them.
-2. The step fetches the reply. If an earlier host has finished the step, nothing is sent.
-3. The reply's tool calls are registered, so that a durable tool can find the tool call for which it runs.
+A library has run the tool `weather`, and sends its result "rain" to the model, which replies with a call of `order`:
 
-A "silent" reply is stored, but kept out of the conversation. The "extras" of a reply are its calls of the provider's
-built-in tools, its sources and its files. A tool call has two ids: the provider's, and the one in the log, which must
-be unique. `execution.singleton(SomeClass)` returns the run's only instance of that class.
+1. "rain" is copied into the conversation, unless the tool's own step has stored it.
+2. The step fetches and stores the reply. If an earlier host has finished the step, nothing is sent.
+3. The call of `order` is registered, so that its tool and its result can find it.
 
-With `background: true`, OpenAI responds at once with the status "queued". The program then asks again and again whether
-this "background response" has ended. Each such request is a "poll", and has `request.polled_response`.
+`execution.singleton(SomeClass)` returns the run's only instance of that class.
 """
 
 import asyncio
-import time
 from dataclasses import dataclass
 
 from .._errors import RunlogError
@@ -24,17 +20,17 @@ from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from ._anthropic import AnthropicFormat
-from ._api_format import ToolCall
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE
-from ._expected_tool_calls import ExpectedCall, let_equal_calls_begin
 from ._failures import SdkResponse
 from ._reply_fetcher import Send, fetch_reply
 from ._reply_rebuilding import response_of
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates
-from ._stale_thinking import EarlierThinking, setup_digest_of
+from ._stale_thinking import EarlierThinking
+from ._thinking_digests import setup_digest_of
+from ._tool_call_registration import register_tool_calls
 from ._tool_result_pairing import ResultPairing, position_of
 from ._tool_results_in_requests import SentResult, results_in
 
@@ -48,26 +44,21 @@ class Settings:
     backoff: Backoff
     timeout: float | None
     is_silent: bool
+    """Whether replies are only stored in their steps, and kept out of the conversation."""
     stores_instructions: bool
 
 
 async def respond(run: Run, request: ModelRequest, settings: Settings, send: Send) -> SdkResponse:
     """Returns the response to a request, from a stored step or a new one. Call this in the host's event loop."""
-    await _reject_if_ended(run._execution)
-    call = _ModelCall(run._execution, request, settings, send)
-    await call.store_tool_results()
-    stored = await call.perform_step()
-    await call.register_tool_calls(stored)
-    return response_of(request, stored)
-
-
-async def _reject_if_ended(execution: Execution) -> None:
-    """Raises `run_ended` if the run has ended. The worker of a shared queue can outlive the run that started it."""
-    # `rejection` returns a RunlogError once the agent has returned. Its argument, the outer step, is left out here.
-    reason_against_new_steps = execution.open_steps.rejection(None)
-    if isinstance(reason_against_new_steps, RunlogError):
+    if _has_agent_returned(run._execution):  # the worker of a shared queue can outlive the run that started it
         await asyncio.sleep(_REJECTION_DELAY)
         raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
+    return await _ModelCall(run._execution, request, settings, send).respond()
+
+
+def _has_agent_returned(execution: Execution) -> bool:
+    # That is the only reason for which new steps are rejected with a RunlogError. The others cause a CancelledError.
+    return isinstance(execution.open_steps.rejection(outer=None), RunlogError)
 
 
 class _ModelCall:
@@ -77,25 +68,32 @@ class _ModelCall:
         self._execution, self._request, self._settings, self._send = execution, request, settings, send
         self._scopes = execution.singleton(ScopeStates)
         self._scope = self._scopes.current()
-        self._extra_events = execution.singleton(ExtraEvents)
-        self._tool_results: list[SentResult] = []
-        if request.polled_response:  # a poll is silent if the request that began its response was
+        self._extra_events = execution.singleton(ExtraEvents)  # for built-in tools, sources and files in replies
+        self._tool_results: list[SentResult] = []  # those in the request
+        if request.polled_response:
+            # The request has no prompt. It polls for a reply that OpenAI computes in the background, and is silent if
+            # the request with the prompt was.
             self._is_silent = request.polled_response["isSilent"]
         else:
             self._is_silent = settings.is_silent or self._scopes.is_in_tool()
 
-    async def store_tool_results(self) -> None:
-        """Stores the tool results of the request that the conversation lacks."""
+    async def respond(self) -> SdkResponse:
+        await self._store_tool_results()
+        stored = await self._perform_step()
+        await register_tool_calls(self._execution, self._request, self._tool_results, stored, is_silent=self._is_silent)
+        return response_of(self._request, stored)
+
+    async def _store_tool_results(self) -> None:
         scope, request = self._scope, self._request
         # Stop expecting the tool calls that the request mentions: they have a result, even if no tool has run.
         scope.expected_calls = [call for call in scope.expected_calls if f'"{call.id}"' not in request.text]
         pairing = self._execution.singleton(ResultPairing)
         self._tool_results = results_in(request.new_reader().conversation())
-        # A tool that sends the conversation to a model must fill in dummy results for the open tool calls.
+        # A tool that sends the conversation to a model fills in dummy results for the open tool calls. Skip those.
         if not self._scopes.is_in_tool():
             await pairing.store_results(self._tool_results, is_silent=self._is_silent)
 
-    async def perform_step(self) -> StoredReply:
+    async def _perform_step(self) -> StoredReply:
         """Returns the reply, from the provider or from the step record of an earlier host."""
         # Anthropic's thinking is valid only with the same "setup": the system prompt and the tools.
         setup = setup_digest_of(self._request.body) if self._request.api_format is AnthropicFormat else None
@@ -108,28 +106,12 @@ class _ModelCall:
         stored: StoredReply = await perform(self._execution, await self._step_name(), call_model, options)
         if stored.get("signedWith") != setup:
             # The reply is replayed, and the setup has changed since. So later requests must omit the reply's thinking.
-            self._execution.singleton(EarlierThinking).expect_stale(stored)
-        # Large extras do not fit into the append of the step record, so they follow it now.
+            self._execution.singleton(EarlierThinking).mark_stale(stored)
+        # Large extra events do not fit into the append of the step record, so they follow it now.
         await self._extra_events.write_deferred(self._request, stored)
         return stored
 
-    async def register_tool_calls(self, stored: StoredReply) -> None:
-        """Registers the reply's tool calls, so that durable tools and the results in later requests can find them."""
-        if not self._is_new_reply(stored):
-            return
-        call_by_log_id = {str(call.id): call for call in calls_in(self._request, stored)}
-        if not call_by_log_id:
-            return
-        self._scopes.used_call_ids.update(call_by_log_id)
-        pairing = self._execution.singleton(ResultPairing)
-        pairing.expect(self._request.new_reader(), stored, position_of(self._tool_results))
-        # Parallel agents can get equal tool calls, and a tool could take the call of the wrong agent. So wait until
-        # the tools of earlier equal calls have begun.
-        await let_equal_calls_begin(call_by_log_id.values(), self._scopes.free_calls)
-        self._scopes.expect(self._expected_calls(stored, call_by_log_id))
-
     async def _step_name(self) -> str:
-        """The name comes from hashes of the request, so a new host finds the stored reply to the same request."""
         try:
             return await self._scope.model_step_names.name_for(self._request.digests)
         except RunlogError as error:
@@ -144,10 +126,9 @@ class _ModelCall:
             self._record_prompt(attempt)
         reply = await fetch_reply(self._execution, request, attempt, self._send, is_silent=self._is_silent)
         stored = reply | attempt.prompt_mark  # the fields that `_record_prompt` has set
-        is_published = "messageId" in stored  # the reply is in the conversation
-        if self._tool_results and is_published and calls_in(request, stored):
-            # Store how far the conversation had advanced. A later host then knows that the tool results in this
-            # request are older than the reply's tool calls, and so cannot belong to them.
+        is_in_conversation = "messageId" in stored
+        if self._tool_results and is_in_conversation and calls_in(request, stored):
+            # This tells a later host that "rain" is older than the call of `order`, and so cannot be its result.
             stored["askedAt"] = position_of(self._tool_results)
         return stored
 
@@ -159,24 +140,3 @@ class _ModelCall:
         attempt.prompt_mark = prompt_mark_of(self._execution, prompt, model) or {"textOnly": True}
         if self._settings.stores_instructions:
             self._execution.store_instructions(attempt.name, {"model": model, **body})
-
-    def _is_new_reply(self, stored: StoredReply) -> bool:
-        """Returns whether this step has brought the model's reply, so that its tool calls must be registered.
-
-        Of all requests for one background response, that is only the first one that finds it ended.
-        """
-        if "background" in stored:
-            return bool(stored["background"].get("hasEnded"))
-        return not self._request.polled_response
-
-    def _expected_calls(self, stored: StoredReply, call_by_log_id: dict[str, ToolCall]) -> list[ExpectedCall]:
-        """Returns the tool calls, each with its id in the log and with the provider's id, which the library sees."""
-        provider_calls = [*call_by_log_id.values()]
-        if "callIds" in stored:  # the log has other ids than the provider, so read the calls again without them
-            provider_calls = calls_in(self._request, stored | {"callIds": None})
-        now = time.monotonic()
-        reply_identity = object()  # shows which calls come from the same reply
-        return [
-            ExpectedCall(log_id, call.id, call.name, call.arguments, self._is_silent, reply_identity, now)
-            for log_id, call in zip(call_by_log_id, provider_calls, strict=True)
-        ]

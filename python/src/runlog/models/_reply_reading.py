@@ -1,12 +1,10 @@
 """Reads the HTTP response of a model provider into the value that the step stores (see `StoredReply`).
 
-The body is an error, one JSON value, or a stream of server-sent events, whose JSON is called a frame. While the reader
-gets the bytes, the model's output goes to the live events of the run.
+The body is an error, one JSON value, or a stream of server-sent events. The JSON of such an event is a *frame*.
 
-A stream is kept in two forms. The API's format merges all frames into the reply, and the record stores that as
-`frames`. `_original_stream` has the frames as they came, except that consecutive deltas are joined.
-
-OpenAI can compute a response in the background. A request that asks for its state is a *poll*.
+A stream brings frames with the deltas "Take " and "a coat.". Each goes to `_format`, the parser for the provider's API,
+which publishes the text as live events. In the end, it merges the frames, and the step stores `frames` with "Take a
+coat.". From these, a later host generates a stream for its SDK.
 """
 
 import codecs
@@ -20,9 +18,9 @@ from ._api_format import BrokenStream
 from ._background_responses import is_unfinished
 from ._failures import no_reply_error, reported_error, request_ids_in, status_error
 from ._live_events import LiveEvents
-from ._provider_json import sum_of
 from ._reply_rebuilding import response_of, set_echoed_fields
 from ._reply_record import StoredReply, calls_in
+from ._reply_usage import usage_of
 from ._request_recognition import ModelRequest
 from ._sse import EventParser, ServerSentEvent
 from ._stream_compaction import CompactedStream
@@ -41,11 +39,12 @@ class ResponseReader:
         self.is_new_reply = not request.polled_response
         """Whether to publish the reply and count its tokens.
 
-        Of the polls for one background response of OpenAI, only the first that finds it finished has a new reply.
+        OpenAI can compute a response in the background, while the program polls for it. Then only the first request
+        that finds it finished has a new reply.
         """
         self._request, self._status, self._headers = request, status, headers
         self._format = request.api_format(request.body, live_events)
-        self._original_stream = CompactedStream(self._format.delta_patterns)
+        self._original_stream = CompactedStream(self._format.delta_patterns)  # as it came, but with joined deltas
         self._is_error = not 200 <= status < 300
         self._event_parser: EventParser | None = None  # set when the body turns out to be a stream
         self._buffer = bytearray()  # the body until then
@@ -79,7 +78,7 @@ class ResponseReader:
             if echoed := self._clear_echoed_fields(stored):
                 stored["echoed"] = echoed
             merged_frames = stored.get("frames")
-            # A later host generates the stream from `frames`. If that would differ from the original, store it, too.
+            # If the generated stream would differ from the original one, store the original, too.
             if merged_frames and self._original_stream.frames != [*self._format.generate_stream(merged_frames)]:
                 stored["sent"] = pack_frames(self._original_stream.frames, merged_frames)
             # Fail now if the value cannot be read back. Once it is stored, it would fail on every host.
@@ -89,18 +88,7 @@ class ResponseReader:
 
     def usage(self) -> list[JsonObject]:
         """Returns the tokens of the attempt. It is empty if the provider has not begun its reply."""
-        if not self.is_new_reply:
-            return []
-        try:
-            return [usage for usage in map(self._valid_usage, self._format.usage()) if usage]
-        except (AttributeError, TypeError):  # the reply must not be lost because of malformed usage
-            return []
-
-    def _valid_usage(self, usage: JsonObject) -> JsonObject:
-        total = usage.get("totalTokens") or sum_of(usage["inputTokens"], usage["outputTokens"])
-        counts = {name: count for name, count in (usage | {"totalTokens": total}).items() if _is_count(count)}
-        model = usage["model"] if usage["model"] and isinstance(usage["model"], str) else self._request.model
-        return {"provider": self._format.provider, "model": model, **counts} if counts else {}
+        return usage_of(self._format, self._request.model) if self.is_new_reply else []
 
     def _decide_if_new(self, *, is_finished: bool) -> None:
         """Sets `is_new_reply`. `is_finished` is False for a background response that is still being computed."""
@@ -193,7 +181,3 @@ class ResponseReader:
 def _may_be_json(start_of_body: bytearray) -> bool:
     """Returns whether a body is still blank, or begins with `{` or `[`. Gateways send unreliable content types."""
     return start_of_body[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{["
-
-
-def _is_count(value: object) -> bool:
-    return type(value) is int and value >= 0

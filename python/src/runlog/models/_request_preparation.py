@@ -9,10 +9,9 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import parse_object
 from .._run import Run
 from .._runtime._thread_origins import context_of_caller
-from ._background_responses import BackgroundResponses, is_unfinished
+from ._background_responses import BackgroundResponses
 from ._httpx_client_cache import package_of
 from ._request_recognition import ModelRequest, is_unsupported_bedrock_call, model_request, poll_request, polled_id
 from ._stale_thinking import EarlierThinking
@@ -38,30 +37,13 @@ def prepare_request(run: Run[Any], request: Any, content: bytes) -> PreparedRequ
     content = _decompressed(request, content)
     if parsed := model_request(request, content):
         return _without_stale_thinking(run, request, parsed)
-    if is_unsupported_bedrock_call(request, content) and not _is_in_step(run):
+    if is_unsupported_bedrock_call(request, content) and not is_in_step(run):
         raise RunlogError(
             "bad_request",
             "the transport cannot store this API of Bedrock, so a new host would get another reply. "
             "Call it inside run.step with transport_for(step), or use Anthropic's Messages without a stream.",
         )
     return PreparedRequest(request, None)
-
-
-def is_poll_without_step(run: Run[Any], request: Any, parsed: ModelRequest) -> bool:
-    """Returns whether the transport must send a poll without a step, to see if the background response is finished.
-
-    That is so if all of these hold: the poll is inside another step, it asks for no stream, and no earlier poll has
-    found the response finished (`hasEnded`). If such a poll were stored, a retry of the outer step would replay
-    "in_progress" forever. If the poll finds the response finished, the transport sends it again as a step.
-    """
-    if not parsed.polled_response or parsed.polled_response.get("hasEnded"):
-        return False
-    return request.url.params.get("stream") != "true" and _is_in_step(run)
-
-
-def is_finished(poll: ModelRequest, response: Any) -> bool:
-    """Returns whether a poll has found the background response finished."""
-    return response.is_success and not is_unfinished(poll.body, parse_object(response.content) or {})
 
 
 def _decompressed(request: Any, content: bytes) -> bytes:
@@ -89,7 +71,8 @@ def _with_body(request: Any, body: JsonObject) -> PreparedRequest:
     return PreparedRequest(new_request, model_request(new_request, content))
 
 
-def _is_in_step(run: Run[Any]) -> bool:
+def is_in_step(run: Run[Any]) -> bool:
     """Returns whether the code that sends the request runs inside a step."""
-    # This `run` is `contextvars.Context.run`: it looks up the current attempt in the context of that code.
-    return bool(context_of_caller().run(run._execution.scopes.attempt))
+    senders_context = context_of_caller()
+    attempt = senders_context.run(run._execution.scopes.attempt)
+    return bool(attempt)

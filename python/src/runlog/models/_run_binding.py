@@ -1,14 +1,12 @@
 """`transport_for` and `bind_to_run`, which tie a transport or a function to a run or a step.
 
-The current run is normally found in context variables. But the worker of a shared queue has the context of the run
-that has started it, or of none. So these functions capture the right context, and run each call in it.
+The current run is normally found in context variables. But if run A starts the worker of a shared queue, that worker
+has the context of A, even while it does a job of run B. So B binds its job, which then runs in the context of B.
 """
 
-import asyncio
 import copy
-import functools
 import inspect
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextvars import Context
 from datetime import timedelta
 from typing import Any, NoReturn, TypeVar, cast, overload
@@ -16,21 +14,20 @@ from typing import Any, NoReturn, TypeVar, cast, overload
 from .._deprecated import deprecated
 from .._errors import RunlogError
 from .._option_names import with_checked_options
-from .._records._event_loop_turns import let_code_run
 from .._retry import Retry
 from .._run import Run, run_of_agent
 from .._runtime._open_steps import bound_to
 from .._runtime._thread_origins import context_of_caller
-from .._step import Step, current_attempt
+from .._step import Attempt, Step, current_attempt
 from .._steps._framework import current_framework
+from ._context_switching import in_context
 from ._httpx_client_cache import HttpxClientCache
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
 from ._unused_transport_warning import TransportUse
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
-# The default of `place`, which stands for the run or the step of the caller. It cannot be None, because a program
-# passes None when it calls `current_step` outside steps.
+# The default of `place` in the deprecated `bind_to_run(job)`. None is taken: `current_step()` can return it.
 _CALLERS_SCOPE: Any = object()
 _STOPPED = "the run or the step of this job has stopped on this host"
 _shared_clients = HttpxClientCache()
@@ -106,24 +103,18 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
         return cast(T, _bound_transport(job, context))
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
         raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
-    return cast(T, _bound(job, context, _reject_job))
+    return cast(T, in_context(job, context, on_stop=_reject_job))
 
 
 def _context_of(scope: Run[Any] | Step | None) -> Context:
     """Returns the context of a scope. A caller that is already in that scope keeps the variables that it has set."""
     caller = context_of_caller()
-    # None is what `current_step` returns outside steps. Outside runs, nothing needs binding. In a run, it is an error.
     if scope is None and not caller.get(run_of_agent):
-        return caller
+        return caller  # the program has passed `current_step()` outside any run, so there is nothing to bind to
     if isinstance(scope, Run):
         context = scope._execution.held_run.context.copy()
     elif isinstance(scope, Step):
-        step_context = scope._work.context  # `_work` is the step's attempt
-        agent_context = scope._work.writer.held_run.context
-        # If the worker of a shared queue has called the step, the step's context can be that of another run.
-        is_in_own_run = step_context.get(run_of_agent) is agent_context[run_of_agent]
-        context = (step_context if is_in_own_run else agent_context).copy()
-        context.run(current_attempt.set, scope._work)
+        context = _context_of_attempt(scope._work)
     else:
         raise TypeError(f"the scope of a transport or a function is a run or a step, not {type(scope).__name__}")
     scope_variables = (run_of_agent, current_attempt, current_framework)
@@ -131,51 +122,21 @@ def _context_of(scope: Run[Any] | Step | None) -> Context:
     return caller if is_in_scope else context
 
 
+def _context_of_attempt(attempt: Attempt) -> Context:
+    step_context, agent_context = attempt.context, attempt.writer.held_run.context
+    # If the worker of a shared queue has called the step, the step's context can be that of another run.
+    is_in_own_run = step_context.get(run_of_agent) is agent_context[run_of_agent]
+    context = (step_context if is_in_own_run else agent_context).copy()
+    context.run(current_attempt.set, attempt)
+    return context
+
+
 def _bound_transport(transport: Any, context: Context) -> Any:
     """Binds a copy, so that the given transport can still be bound to other runs."""
     bound_copy = copy.copy(transport)
     for name in ("handle_request", "handle_async_request"):
-        setattr(bound_copy, name, _bound(getattr(transport, name), context, _reject_request))
+        setattr(bound_copy, name, in_context(getattr(transport, name), context, on_stop=_reject_request))
     return bound_copy
-
-
-def _bound(job: Callable[..., Any], context: Context, reject: Callable[..., Any]) -> Callable[..., Any]:
-    """Wraps a job so that it runs in a context. If the run cancels the job, the caller gets the result of `reject`."""
-
-    @functools.wraps(job)
-    def plain(*arguments: Any, **named: Any) -> Any:
-        try:
-            result = context.copy().run(job, *arguments, **named)
-        except asyncio.CancelledError:
-            return reject(*arguments)
-        if inspect.isawaitable(result):
-            return _awaited_in(context.copy(), result, lambda: reject(*arguments))
-        return result
-
-    @functools.wraps(job)
-    async def asynchronous(*arguments: Any, **named: Any) -> Any:
-        return await plain(*arguments, **named)
-
-    return asynchronous if inspect.iscoroutinefunction(job) else plain
-
-
-async def _awaited_in(context: Context, work: Awaitable[Any], reject: Callable[[], Any]) -> Any:
-    """Awaits `work` in a task with the given context.
-
-    If the caller is cancelled, so is the task. If only the task is cancelled, because its run has stopped, this
-    returns the result of `reject`.
-    """
-    task = context.run(lambda: asyncio.ensure_future(work))
-    try:
-        await asyncio.wait([task])
-    except asyncio.CancelledError:
-        task.cancel()
-        await asyncio.wait([task])
-        raise
-    if task.cancelled():
-        await let_code_run()  # a caller who belongs to the run gets its own cancel first
-        return reject()
-    return task.result()
 
 
 def _reject_job(*_: object) -> NoReturn:

@@ -1,10 +1,8 @@
 """The state that model calls and durable tools share in each scope. A scope is the agent, or one attempt at a step.
 
-A model call registers the tool calls of its reply in the current scope. When the library then runs a durable tool, the
-tool looks for its tool call in the enclosing scopes, and "takes" it by beginning the step that is named after it.
-
-The full name of a step has the prefix of its scope, its name and a number: `plan#1/tool:c0#1`. A parameter `step` is
-only the name: `tool:c0`.
+Inside the step `plan#1`, a model replies with the tool call `c0`. The scope with the prefix `plan#1/` now *expects*
+`c0`. The library runs a durable tool, which finds `c0` in the scopes around it, and *takes* it: it begins the step
+`tool:c0`, whose full name is `plan#1/tool:c0#1`. After that, `c0` is no longer *free* for another tool.
 """
 
 import weakref
@@ -28,13 +26,13 @@ class ScopeState:
     """What this host has done in one scope."""
 
     prefix: str
-    """The start of the names of the scope's steps: "" for the agent, or the step's name and a slash."""
+    """The start of the full names of the scope's steps, such as `plan#1/`. It is empty for the agent."""
     model_step_names: StepNames
     is_tool: bool
     expected_calls: list[ExpectedCall] = field(default_factory=list)
     """The tool calls of the scope's replies, the newest reply first. A call leaves when a request has its result."""
     taken_steps: set[str] = field(default_factory=set)
-    """The steps of the tool calls that this host has taken in this scope."""
+    """The steps of the tool calls that this host has taken in this scope, such as `tool:c0`."""
 
 
 class ScopeStates:
@@ -44,9 +42,7 @@ class ScopeStates:
         self.used_call_ids = {*execution.has_result_by_call_id}
         """The ids that tool calls have in the log. A new call must get another one."""
         self._execution = execution
-        # For the name of each step that has begun, the prefix of its scope. Unlike `ScopeState.taken_steps`, this
-        # covers all scopes, and earlier hosts, too.
-        self._prefix_by_begun_step: dict[str, str] = {}
+        self._prefix_by_begun_step: dict[str, str] = {}  # such as {"tool:c0": "plan#1/"}, for all hosts
         self.record_begun_steps()
         self._agent_state = self._new_state("", execution.scopes.agent.replies, is_tool=False)
         self._state_by_attempt: weakref.WeakKeyDictionary[Attempt, ScopeState] = weakref.WeakKeyDictionary()
@@ -77,14 +73,14 @@ class ScopeStates:
         return [call for call in self.current().expected_calls if self.is_free(call.step)]
 
     def is_free(self, step: str) -> bool:
-        """Returns whether the caller may take the step of a tool call.
-
-        Two things must hold: this host has not taken it in this scope, and no host has begun it in another scope. A
-        step that an earlier host has begun in this scope is free, so that the replay can take it again.
-        """
+        """Returns whether the caller may take the step of a tool call."""
         scope = self.current()
-        is_taken_here = step in scope.taken_steps
-        return not is_taken_here and self._prefix_by_begun_step.get(step, scope.prefix) == scope.prefix
+        if step in scope.taken_steps:
+            return False
+        if step not in self._prefix_by_begun_step:
+            return True
+        # If an earlier host has begun the step in this scope, the replay must take it again.
+        return self._prefix_by_begun_step[step] == scope.prefix
 
     def take(self, step: str) -> None:
         """Records that the caller begins the step of a tool call."""
@@ -105,11 +101,10 @@ class ScopeStates:
     def _state_of(self, attempt: Attempt) -> ScopeState:
         if attempt not in self._state_by_attempt:
             is_tool = attempt.name.rpartition("/")[2].startswith(_TOOL_STEP_PREFIXES)
-            # `attempt.order` tracks the steps inside the attempt. Without it, there are no recorded calls to discard.
-            replies = attempt.order.replies if attempt.order else RecordedModelCalls()
-            self._state_by_attempt[attempt] = self._new_state(f"{attempt.name}/", replies, is_tool=is_tool)
+            # `attempt.order` replays the steps inside the attempt. Without it, no model calls are recorded there.
+            model_calls = attempt.order.replies if attempt.order else RecordedModelCalls()
+            self._state_by_attempt[attempt] = self._new_state(f"{attempt.name}/", model_calls, is_tool=is_tool)
         return self._state_by_attempt[attempt]
 
-    def _new_state(self, prefix: str, replies: RecordedModelCalls, *, is_tool: bool) -> ScopeState:
-        """`replies` knows which recorded model calls of the scope a host may discard, because nothing has used them."""
-        return ScopeState(prefix, StepNames(self._execution.journal, prefix, replies), is_tool)
+    def _new_state(self, prefix: str, model_calls: RecordedModelCalls, *, is_tool: bool) -> ScopeState:
+        return ScopeState(prefix, StepNames(self._execution.journal, prefix, model_calls), is_tool)

@@ -1,25 +1,34 @@
-"""Tracks the tool calls of a run, and pairs them with the tool results in later requests to a model.
+"""Finds the tool calls to which the tool results in a request to a model belong, and has the results stored.
 
-Normally the step of a durable tool writes its result to the conversation. A tool that is not durable has no step, and
-a durable tool cannot always identify its tool call. But the library sends each result to the model in a later request,
-from which it can be copied. A model call is "silent" if it is kept out of the conversation, like one inside a tool.
+The model calls `weather(city="Oslo")`, and `track_reply` records that call. The library runs a plain function, of which
+runlog sees nothing. But its next request to the model contains the result "rain". `store_results` pairs that result
+with the tracked call, and copies it into the conversation.
 
-A tool call has two ids: `id` in the conversation, and `sent_id` from the provider, which can be missing. So results are
-also matched by the call's *fingerprint*, a text of its name and arguments. A call `is_paired` once its result is found.
+Providers repeat or omit ids, so a call also has a *fingerprint*: a text of its name and arguments. A *silent* request
+or reply is kept out of the conversation, like one inside a tool.
 """
 
 import json
+from typing import NamedTuple
 
 from .._steps._execution import Execution
 from ._api_format import ApiFormat
+from ._earlier_replies import earlier_replies
 from ._earlier_tool_calls import EarlierCalls
 from ._reply_record import StoredReply, stored_calls_in
-from ._request_recognition import api_format_named, digest
-from ._step_names import earlier_replies
+from ._request_recognition import ModelRequest, api_format_named, digest
 from ._tool_argument_similarity import fingerprint_of
 from ._tool_result_matching import TrackedCall, match_new_result, match_old_result
 from ._tool_result_storing import store_result
 from ._tool_results_in_requests import SentResult
+
+_REPLY_OF_EARLIER_RUN = ""  # as the `reply_id` of a tracked call
+
+
+class _CallKey(NamedTuple):
+    reply_id: str | None
+    call_id: str
+    fingerprint: str
 
 
 class ResultPairing:
@@ -27,34 +36,29 @@ class ResultPairing:
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        self._calls: dict[tuple[str | None, str, str], TrackedCall] = {}  # by reply id, id and fingerprint
-        # The stored replies of earlier hosts, until `_track_calls_of_skipped_steps` adds their calls to `_calls`.
-        self._untracked_replies = earlier_replies(execution.journal)
+        self._calls: dict[_CallKey, TrackedCall] = {}
+        self._untracked_replies = earlier_replies(execution.journal)  # for `_track_calls_of_earlier_hosts`
 
-    def expect(self, new_reader: ApiFormat, stored: StoredReply, request_position: str | None) -> None:
-        """Registers the tool calls of a stored reply that the library is about to receive.
-
-        `new_reader` is a fresh parser for the reply's format. `request_position` says how far the conversation was in
-        the request that has got this reply. It is a hash of that request's tool results (see `position_of`).
-        """
-        for call in _calls_in(new_reader, stored):
+    def track_reply(self, request: ModelRequest, results_in_request: list[SentResult], stored: StoredReply) -> None:
+        """Tracks the tool calls of the reply to a request. The library is about to receive that reply."""
+        position = position_of(results_in_request)
+        for call in _calls_in(stored, request.new_reader()):
             tracked = self._track(call)
-            tracked.request_position = request_position
-            tracked.is_delivered = True  # `match_new_result` prefers the calls that the library has received
+            tracked.request_position = position  # so that the results in this request are not paired with the call
+            tracked.is_delivered = True
 
     async def store_results(self, results: list[SentResult], *, is_silent: bool) -> None:
         """Stores those tool results of a request that the conversation lacks."""
         if not results:
             return
-        self._track_calls_of_skipped_steps()
+        self._track_calls_of_earlier_hosts()
         await self._track_calls_of_earlier_runs()
         position = position_of(results)
-        # The provider's ids of the tool calls whose results have not been found yet.
-        open_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
+        unpaired_provider_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
         for sent in results:
             if sent.is_after_last_reply:
                 call = match_new_result(self._calls.values(), sent, position, is_silent=is_silent)
-            elif sent.id in open_ids:
+            elif sent.id in unpaired_provider_ids:
                 call = match_old_result(self._calls.values(), sent)
             else:
                 continue
@@ -64,14 +68,13 @@ class ResultPairing:
                 await store_result(self._execution, call, sent)
 
     def _track(self, call: TrackedCall) -> TrackedCall:
-        """Registers a tool call unless it is known already, and returns the registered object."""
-        return self._calls.setdefault((call.reply_id, call.id, call.fingerprint), call)
+        """Tracks a tool call unless it is known already, and returns the tracked object."""
+        return self._calls.setdefault(_CallKey(call.reply_id, call.id, call.fingerprint), call)
 
-    def _track_calls_of_skipped_steps(self) -> None:
-        """Registers the tool calls of the replies that earlier hosts have stored.
+    def _track_calls_of_earlier_hosts(self) -> None:
+        """Adds the calls that `track_reply` never gets, because their replies are inside steps that this host skips.
 
-        This host never sees a reply inside a finished step, because it skips that step. The method does nothing until
-        the replay is over, because the agent may not have reached some of the replies yet.
+        It does nothing until the replay is over, because the agent may not have reached some of the replies yet.
         """
         if not self._untracked_replies or self._execution.scopes.is_replaying():
             return
@@ -79,22 +82,28 @@ class ResultPairing:
             if "background" in stored and not stored["background"].get("hasEnded"):
                 continue  # the provider had only queued the request, so there is no reply
             api_format = api_format_named(stored["format"])
-            for call in _calls_in(api_format(request={}), stored):
-                # A silent reply has no `reply_id`, and the conversation has no results for its tool calls.
-                call.is_paired = bool(call.reply_id and self._execution.has_result_by_call_id.get(call.id))
+            for call in _calls_in(stored, api_format(request={})):
+                is_in_conversation = bool(call.reply_id)
+                call.is_paired = is_in_conversation and bool(self._execution.has_result_by_call_id.get(call.id))
                 self._track(call)
         self._untracked_replies = []
 
     async def _track_calls_of_earlier_runs(self) -> None:
-        """Registers the open tool calls of earlier runs, if this run resumes an interrupt.
+        """Adds the open tool calls of earlier runs, if this run resumes an interrupt.
 
         Any other run does not execute those tool calls, so its requests have only placeholders for their results.
         """
         if self._execution.journal.has_decisions:
             for call in await self._execution.singleton(EarlierCalls).all():
-                fingerprint = fingerprint_of(call.name, call.arguments)
-                # The empty `reply_id` stands for a reply of an earlier run. None would mean a silent reply.
-                self._track(TrackedCall(call.id, None, call.name, fingerprint, reply_id="", earlier=call))
+                tracked = TrackedCall(
+                    id=call.id,
+                    sent_id=None,
+                    name=call.name,
+                    fingerprint=fingerprint_of(call.name, call.arguments),
+                    reply_id=_REPLY_OF_EARLIER_RUN,
+                    earlier=call,
+                )
+                self._track(tracked)
 
 
 def position_of(results: list[SentResult]) -> str | None:
@@ -102,7 +111,7 @@ def position_of(results: list[SentResult]) -> str | None:
     return digest(json.dumps([len(results), results[-1].result])) if results else None
 
 
-def _calls_in(new_reader: ApiFormat, stored: StoredReply) -> list[TrackedCall]:
+def _calls_in(stored: StoredReply, parser: ApiFormat) -> list[TrackedCall]:
     return [
         TrackedCall(
             id=log_id,
@@ -112,5 +121,5 @@ def _calls_in(new_reader: ApiFormat, stored: StoredReply) -> list[TrackedCall]:
             reply_id=stored.get("messageId"),
             request_position=stored.get("askedAt"),
         )
-        for log_id, call in stored_calls_in(new_reader, stored)
+        for log_id, call in stored_calls_in(parser, stored)
     ]

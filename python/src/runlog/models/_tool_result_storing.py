@@ -1,14 +1,11 @@
 """Copies a tool result from a request to a model into the conversation, once its tool call has been found.
 
-A tool that is not a step stores no result. runlog sees that result only when the program sends it to the model, and
-then stores a copy. There is no copy in three cases:
-
-- The call is *silent*: its reply is kept out of the conversation.
-- The call waits for a decision on an interrupt, so it must not get a result yet.
-- The call belongs to a durable tool, whose step will store the result.
-
-`call.earlier` is set if an earlier run of the thread has made the call.
+The model makes the call `c1` of the tool `weather`, which is not durable: it has no step that would store its result.
+The next request to the model says that `c1` has returned "rain". So this module appends a TOOL_CALL_RESULT with "rain",
+and warns that the tool would run again after a crash.
 """
+
+from collections.abc import Iterable
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
@@ -28,34 +25,39 @@ _PLACEHOLDER_TEXT = "It may have taken effect all the same: check before making 
 
 
 async def store_result(execution: Execution, call: TrackedCall, sent: SentResult) -> None:
-    """Marks the call as paired, which means that its result was found. Stores the result if nothing else will."""
+    """Marks the call as paired with its result, and stores that result if the conversation needs it from here."""
     content = content_of(sent.result)
-    if call.earlier and _repeats_history(execution, {call.id, sent.id or call.id}, content):
+    if _only_repeats_earlier_run(execution, call, sent, content):
         return
     call.is_paired = True
-    if call.is_silent or _has_undecided_interrupt(execution, call) or _step_will_store_result(execution, call):
+    if call.is_silent:  # the conversation does not have the call either
+        return
+    if _has_undecided_interrupt(execution, call) or _step_will_store_result(execution, call):
         return
 
-    # The event is stored with a step record `{"shown": copy_key}`, from which later hosts fill `published_keys`. So
-    # each host knows that the result came from a request, not from a step.
+    # The key is stored with the copy, so `published_keys` has it on later hosts, too.
     copy_key = f"result {call.id}"
-    # A read-only run is a replay by `Client.check`, which writes nothing.
-    if not execution.has_result_by_call_id.get(call.id) and not execution.held_run.is_read_only:
+    has_result = execution.has_result_by_call_id.get(call.id)
+    if not has_result and not execution.held_run.is_read_only:  # `Client.check` replays runs without writing
         execution.journal.published_keys.add(copy_key)
         await _append(execution, result_event(call.id, content, _metadata_for(call, sent)), copy_key)
-    if copy_key in execution.journal.published_keys:
+    was_copied_by_any_host = copy_key in execution.journal.published_keys
+    if was_copied_by_any_host:
         _warn_if_not_durable(execution, call)
 
 
-def _repeats_history(execution: Execution, call_ids: set[str], content: object) -> bool:
-    """Returns whether a result only repeats a placeholder or an old denial, which the program has got from runlog."""
-    messages = objects_in(execution.branch["messages"])
-    earlier_results = [message.get("content") for message in messages if message.get("toolCallId") in call_ids]
+def _only_repeats_earlier_run(execution: Execution, call: TrackedCall, sent: SentResult, content: object) -> bool:
+    """Returns whether the result is no new one, but a placeholder or an old denial that the program got from runlog."""
+    if not call.earlier:  # this run has made the call
+        return False
+    call_ids = {call.id, sent.id or call.id}
+    earlier_messages = objects_in(execution.branch["messages"])
+    earlier_results = [message.get("content") for message in earlier_messages if message.get("toolCallId") in call_ids]
     return _PLACEHOLDER_TEXT in str(content) or content in earlier_results
 
 
 def _has_undecided_interrupt(execution: Execution, call: TrackedCall) -> bool:
-    """Returns whether the tool call has an interrupt that this run does not decide on, or has just raised."""
+    """Returns whether the call still waits for a person: its interrupt has no decision in this run, or is new."""
     if call.earlier and call.earlier.interrupt_state in UNDECIDED_STATES:
         return True
     # `notes` has what the run will put into RUN_FINISHED, including the interrupts that it has raised.
@@ -65,23 +67,24 @@ def _has_undecided_interrupt(execution: Execution, call: TrackedCall) -> bool:
 
 def _step_will_store_result(execution: Execution, call: TrackedCall) -> bool:
     """Returns whether the call's tool has an unfinished step. A step that was cancelled does not count."""
-    step_marker = f"/tool:{escape(call.id)}#"
-
-    def is_step_of_call(full_name: str) -> bool:
-        return step_marker in f"/{full_name}"  # a full name is `SCOPE/tool:ID#NUMBER`
-
     if execution.has_result_by_call_id.get(call.id):
         return False
-    has_begun_in_earlier_run = call.earlier and call.earlier.has_begun
-    # The keys of `tasks_around_step` are the names of the steps that are open on this host.
-    if has_begun_in_earlier_run or any(map(is_step_of_call, execution.tasks_around_step)):
+    if call.earlier and call.earlier.has_begun:  # this run continues the step of the earlier run
         return True
-    # This host has begun the tool, but its step is no longer open. So it has ended without a result.
-    if call.id in execution.begun_calls:
+    steps_open_on_this_host = execution.tasks_around_step.keys()
+    if _steps_of(call, steps_open_on_this_host):
+        return True
+    if call.id in execution.begun_calls:  # this host has begun the step, which has ended without a result
         return False
-    # The step can have begun on an earlier host, so that this host has yet to continue it.
-    recorded_steps = filter(is_step_of_call, execution.journal.attempt_counts)
+    # An earlier host can have begun the step, so that this host has yet to continue it.
+    recorded_steps = _steps_of(call, execution.journal.attempt_counts)
     return any(full_name not in execution.journal.cancelled for full_name in recorded_steps)
+
+
+def _steps_of(call: TrackedCall, full_names: Iterable[str]) -> list[str]:
+    """Selects the steps that run the tool of a call, such as `plan#1/tool:c1#1`."""
+    marker = f"/tool:{escape(call.id)}#"
+    return [full_name for full_name in full_names if marker in f"/{full_name}"]
 
 
 def _metadata_for(call: TrackedCall, sent: SentResult) -> JsonObject | None:

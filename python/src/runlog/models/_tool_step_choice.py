@@ -1,10 +1,10 @@
 """Chooses the step in which a durable tool runs, by finding the model's tool call that it serves.
 
-A *tool call* is the model's request for a tool. An *invocation* is a library's call of the tool's Python function.
+The model makes the tool call `c1`: `weather(city="Oslo")`. The library then calls the Python function `weather`, which
+is an *invocation*. It must run in the step `tool:c1`, which stores the result of `c1`. But most libraries pass only
+"Oslo", and not the id. And `c1` can be from an earlier run, which has ended to ask for an approval.
 
-The tool's step is named after its tool call, and stores the call's result. But most libraries give a tool only its
-arguments, and not the id of the call. So the invocation is compared with the open tool calls of this run, and then with
-those of earlier runs. If none matches, the tool runs as a standalone step, which gives no tool call a result.
+If no tool call matches, the tool runs as a standalone step, which gives no tool call a result.
 """
 
 from .._steps._execution import Execution
@@ -22,44 +22,48 @@ async def choose_tool_step(execution: Execution, invocation: ToolInvocation) -> 
     It raises `not_approved` if the tool call lacks its approval. Otherwise the tool would run now, and again in the run
     that gets the approval.
     """
-    # A tool has its own conversation, so an invocation inside another tool cannot serve the thread's earlier calls.
-    is_in_tool = execution.singleton(ScopeStates).is_in_tool()
-    earlier_calls = [] if is_in_tool else await execution.singleton(EarlierCalls).all()
-    log_id = logged_id(invocation.call_id or "")  # the id as the log has it: a long one is hashed
-    earlier_call_with_id = _find_by_id(earlier_calls, log_id)
-    if log_id and not earlier_call_with_id:
-        await _reject_if_decided_elsewhere(execution, log_id)
+    earlier_calls = await _open_calls_of_earlier_runs(execution)
+    earlier_call_with_id = None
+    if log_id := logged_id(invocation.call_id or ""):  # the library has passed an id. The log has a long one hashed
+        earlier_call_with_id = _find_by_id(earlier_calls, log_id)
+        if not earlier_call_with_id:
+            await _reject_repeat_without_approval(execution, log_id)
     earlier_matcher = EarlierCallMatcher(execution, invocation, earlier_calls)
 
-    # The calls of this run come first. But a call of an earlier run with the invocation's id is strong evidence. Then a
-    # call of this run wins only if it has that id, too.
+    # 1. A call of this run. If an earlier call has the invocation's id, equal arguments are not enough to beat it.
     if step := ToolCallMatcher(execution, invocation).take_best(needs_id=earlier_call_with_id is not None):
         return step
+    # 2. The earlier call with the id.
     if earlier_call_with_id:
         return earlier_matcher.take([earlier_call_with_id])
-    if invocation.call_id in execution.has_result_by_call_id:  # the keys include the calls without a result
-        # The id names a call of this run that is not available, for example because the tool has run for it already.
-        # The invocation must not take an unrelated earlier call that only has the same arguments.
+    # 3. No call, if the id belongs to this run but rule 1 has found nothing, as when the tool has run for it already.
+    calls_of_this_run = execution.has_result_by_call_id.keys()
+    if invocation.call_id in calls_of_this_run:
         return invocation.standalone_step
+    # 4. An earlier call with the same arguments, or else no call.
     return earlier_matcher.take_by_arguments()
+
+
+async def _open_calls_of_earlier_runs(execution: Execution) -> list[EarlierCall]:
+    if execution.singleton(ScopeStates).is_in_tool():
+        return []  # a tool has its own conversation, so an invocation inside it cannot serve the thread's calls
+    return await execution.singleton(EarlierCalls).all()
 
 
 def _find_by_id(calls: list[EarlierCall], log_id: str) -> EarlierCall | None:
     """Returns the call with an id. The transcript adds a suffix to a reused id, and `log_id` can lack that suffix."""
-    if not log_id:
-        return None
     return next((call for call in calls if log_id in (call.id, without_suffix(call.id))), None)
 
 
-async def _reject_if_decided_elsewhere(execution: Execution, log_id: str) -> None:
+async def _reject_repeat_without_approval(execution: Execution, log_id: str) -> None:
     """Raises `not_approved` if the id names a finished tool call of an earlier run that needed an approval.
 
-    Another run has got that approval and has run the tool. This run must not run the tool again.
+    Run 1 asks to approve `c1`, and run 2 brings the approval and runs the tool. If the library invokes the tool for
+    `c1` again in run 3, that run has no decision on the interrupt, and must not repeat the tool.
     """
     scopes = execution.singleton(ScopeStates)
     # The id belongs to a call that this run has made or serves, or to the separate conversation of a tool.
     if log_id in scopes.used_call_ids or scopes.is_in_tool():
         return
-    # Look for an interrupt about the call on which this run has no decision. Another run can have had one.
     if interrupt_state := await execution.singleton(EarlierCalls).undecided_interrupt_about(log_id):
         raise not_approved_error(log_id, interrupt_state)

@@ -21,9 +21,10 @@ from ._calling_run import run_for_model_request, wait_for
 from ._failures import ModelError, SdkResponse, response_for_error
 from ._httpx_client_cache import HttpxClientCache, package_of
 from ._model_call import Settings, respond
+from ._polls_inside_steps import is_finished, is_poll_without_step
 from ._reply_fetcher import Exchange
 from ._reply_record import StoredReply
-from ._request_preparation import is_finished, is_poll_without_step, prepare_request
+from ._request_preparation import prepare_request
 from ._request_recognition import may_call_model
 from ._request_sending import send_async, send_blocking
 

@@ -1,0 +1,56 @@
+"""Runs a function in the context variables of a run, whichever task or thread calls it.
+
+The worker of a shared queue calls a job of run A, and A stops, which cancels the job. The worker also serves other
+runs, so it must not get that CancelledError. It gets what the function `on_stop` returns or raises.
+"""
+
+import asyncio
+import functools
+import inspect
+from collections.abc import Awaitable, Callable
+from contextvars import Context
+from typing import Any
+
+from .._records._event_loop_turns import let_code_run
+
+
+def in_context(job: Callable[..., Any], context: Context, on_stop: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps a job so that each call runs in a copy of `context`.
+
+    `on_stop` gets the positional arguments of the call.
+    """
+
+    @functools.wraps(job)
+    def plain(*arguments: Any, **named: Any) -> Any:
+        try:
+            result = context.copy().run(job, *arguments, **named)
+        except asyncio.CancelledError:
+            return on_stop(*arguments)
+        if inspect.isawaitable(result):
+            return _awaited_in(context.copy(), result, lambda: on_stop(*arguments))
+        return result
+
+    @functools.wraps(job)
+    async def asynchronous(*arguments: Any, **named: Any) -> Any:
+        return await plain(*arguments, **named)
+
+    return asynchronous if inspect.iscoroutinefunction(job) else plain
+
+
+async def _awaited_in(context: Context, work: Awaitable[Any], on_stop: Callable[[], Any]) -> Any:
+    """Awaits `work` in a task with the given context.
+
+    If the caller is cancelled, so is the task. If only the task is cancelled, because its run has stopped, this
+    returns the result of `on_stop`.
+    """
+    task = context.run(lambda: asyncio.ensure_future(work))
+    try:
+        await asyncio.wait([task])
+    except asyncio.CancelledError:
+        task.cancel()
+        await asyncio.wait([task])
+        raise
+    if task.cancelled():
+        await let_code_run()  # a caller who belongs to the run gets its own cancel first
+        return on_stop()
+    return task.result()
