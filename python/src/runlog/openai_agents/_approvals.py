@@ -1,15 +1,15 @@
 """Turns the SDK's `needs_approval` into interrupts.
 
-When a tool call needs an approval, the SDK stops and returns a RunState. `raise_interrupts` stores that state in a
-step, and the run ends. A later run brings the person's decisions, and `resume` applies them to the stored state. The
-stored state with its decisions is a *paused turn*.
-
-Several runs can resume the same interrupt, for example if the first one fails. So a call can already have a result,
-or a denial, when its decision arrives.
+1. In run 1, the model calls `refund`, which needs an approval. The SDK stops and returns a RunState. `raise_interrupts`
+   stores that state in a step, and the run ends.
+2. Run 2 brings a person's decision. `resume` finds the stored state, which with its decisions is a *paused turn*, and
+   applies the decision to it. The SDK continues there.
+3. If run 2 fails, run 3 can resume the same interrupt. By then, `refund` can have a result or a denial, and the model
+   can have replied to that.
 """
 
 import functools
-from typing import Any
+from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState
 
@@ -20,9 +20,10 @@ from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
 from ._agent_discovery import team_of
-from ._approval_requests import Approval, ApprovalRequest, approval_of, grouped_by_call, joint_approval, requests_of
-from ._approved_calls import check_edit, check_performed, check_reviewed, is_due, result_of
+from ._approval_requests import requests_of
+from ._approved_calls import check_performed, is_due, result_of
 from ._context_across_approvals import ContextChanges
+from ._decision_applying import apply_decisions
 from ._paused_state_lookup import APPROVALS_STEP, PausedTurns
 from ._private_api import set_first_agent
 from ._reply_layout import METADATA
@@ -30,17 +31,22 @@ from ._run_state_codec import directory_of, dump_state, load_state
 from ._steering import SteeringMessages
 
 
+class ResumedTurn(NamedTuple):
+    """A paused turn to which the decisions of this run have been applied."""
+
+    state: RunState[Any]
+    open_calls: set[str]
+    """The ids of the tool calls that have waited for an approval in the state."""
+    denied_calls: set[str]
+    decided_call_id: str
+    """The transcript's id of one decided call. It shows where in the conversation the turn has paused."""
+
+
 class Approvals:
     """The approvals of one call of `invoke`."""
 
     def __init__(self, execution: Execution, agent: Agent[Any], context: Any, steering: SteeringMessages) -> None:
         self._execution, self._agent, self._context, self._steering = execution, agent, context, steering
-        self.open_calls: set[str] = set()
-        """After `resume`: the ids of the tool calls that wait for an approval in the stored state."""
-        self.denied: set[str] = set()
-        """After `resume`: the ids of the tool calls that a person has denied."""
-        self.call_id = ""
-        """After `resume`: the transcript's id of one decided call. `invoke` finds the later messages by it."""
         self._context_changes = ContextChanges(context)
         self._decisions: dict[str, Decision] = {}  # by interrupt id
 
@@ -66,11 +72,10 @@ class Approvals:
             # A note becomes a part of the run's RUN_FINISHED.
             self._execution.add_note({"interrupt": request.interrupt(metadata)})
 
-    async def resume(self, *, context_lasts: bool) -> RunState[Any] | None:
-        """Returns the RunState that this run resumes, with its decisions applied.
+    async def resume(self, *, context_lasts: bool) -> ResumedTurn | None:
+        """Returns the turn that this run resumes, if any. It also restores the user's context object from that turn.
 
-        It also restores the user's context object from the stored state. With `context_lasts` it does not: the object
-        is then carried from run to run (`start_with_last_context`), and can already have newer changes.
+        With `context_lasts`, the object is carried from run to run. It can have newer changes, so it is not restored.
         """
         turn = await self._execution.singleton(PausedTurns).take_newest(self._agent.name)
         if not turn:
@@ -79,31 +84,23 @@ class Approvals:
             self._context_changes.restore(turn.value)
         self._steering.inserted = turn.value["late"]
         self._decisions = turn.decisions
-        self.call_id = next(iter(turn.decisions.values())).call_id
+        decided_call_id = next(iter(turn.decisions.values())).call_id
         state = await load_state(turn.value["state"], self._agent, self._context)
         requests = requests_of(state)
-        for request in requests:
-            await self._check_decision(request)
-        self.open_calls = {request.call_id for request in requests}
-        for group in grouped_by_call(requests):
-            self._apply_decisions(state, group)
-        return state
+        denied_calls = await apply_decisions(self._execution, state, requests, turn.decisions)
+        return ResumedTurn(state, {request.call_id for request in requests}, denied_calls, decided_call_id)
 
     def is_state_outdated(self, later_messages: list[JsonObject]) -> bool:
-        """Returns whether the agent must continue from the conversation, and not from the stored state.
-
-        `later_messages` came after the interrupt. The state is outdated if the model has replied in them, unless an
-        approved call has yet to run, which needs the state. If an earlier run has denied such a call, this run fails:
-        the model's reply can build on that denial.
-        """
-        if not any(message["role"] == "assistant" for message in later_messages):
+        """Returns whether the agent must continue from the conversation, because it has gone on since the pause."""
+        has_model_replied = any(message["role"] == "assistant" for message in later_messages)
+        if not has_model_replied:
             return False
-        yet_to_run = [decision for decision in self._decisions.values() if is_due(self._execution, decision)]
-        # `is_due` holds only for an approved call that has no result, or a denial from an earlier run.
-        for decision in yet_to_run:
-            if result_of(self._execution, decision):  # so this result is a denial
+        approved_but_not_run = [decision for decision in self._decisions.values() if is_due(self._execution, decision)]
+        for decision in approved_but_not_run:
+            # A call that has not run has a result only if an earlier run has denied it. The reply can build on that.
+            if result_of(self._execution, decision):
                 raise self._execution.fail(outdated_error(decision.id))
-        return not yet_to_run
+        return not approved_but_not_run  # only the stored state can run such a call
 
     async def require_approved_calls(self) -> None:
         """Registers checks for the end of the run. They fail it if an approved call of the agent's tools has not run.
@@ -116,42 +113,6 @@ class Approvals:
             decisions += [decision for decision in turn.decisions.values() if self._has_tool_of(decision)]
         checks = [functools.partial(check_performed, self._execution, decision) for decision in decisions]
         self._execution.final_checks += checks
-
-    async def _check_decision(self, request: ApprovalRequest) -> None:
-        """Raises if a person has approved another call than the one that would run."""
-        decision = self._decisions.get(request.interrupt_id)
-        if decision and decision.approves:
-            check_edit(self._execution, decision, request.item)
-            if request.is_top_level:  # not the call of an inner agent
-                await check_reviewed(self._execution, decision, request.item)
-
-    def _apply_decisions(self, state: RunState[Any], group: list[ApprovalRequest]) -> None:
-        """Approves or rejects requests in the SDK's state. Without a decision, they stay open.
-
-        The requests of a `group` have the same tool name and call id. Older SDKs cannot tell them apart, so they are
-        decided together.
-        """
-        approval = joint_approval([self._approval_for(request) for request in group])
-        if approval is None:
-            return
-        if approval.approved:
-            for request in group:
-                state.approve(request.item, always_approve=approval.always)
-        else:
-            for request in group:
-                state.reject(request.item, always_reject=approval.always)
-            self.denied |= {request.call_id for request in group if request.is_top_level}
-
-    def _approval_for(self, request: ApprovalRequest) -> Approval | None:
-        """Returns what to tell the SDK about a request, or None if it is still undecided."""
-        decision = self._decisions.get(request.interrupt_id)
-        approval = None if decision is None else approval_of(decision)
-        earlier_tool = self._execution.journal.earlier_steps.tool(request.call_id)
-        if earlier_tool and earlier_tool.outcome and not (approval and approval.approved):
-            # An earlier run has resumed the same interrupt, and the tool's step has ended there. Approve the call
-            # even without an approval in this run: the step only returns the stored outcome.
-            return Approval(True)
-        return approval
 
     def _has_tool_of(self, decision: Decision) -> bool:
         """Returns whether the decision can be about a tool of this agent. An MCP server can have any tool."""

@@ -1,74 +1,45 @@
-"""Publishes the replies and tool results that readers cannot get together with their steps.
+"""Keeps the replies and tool results that readers cannot get yet, and publishes them when the SDK's `Runner` ends.
 
-Usually a step publishes its own reply or result. There are two exceptions:
-- A guardrail can still reject it. It is then "held": stored in the step, but published only after the guardrail.
-- The SDK creates a result without calling the tool, for example after a denial. That result has no step, and is taken
-  from the input of the next model call.
+Usually a step publishes its own reply or result. But if an agent has an output guardrail, its reply "Your PIN is 1234"
+is only *held*: stored in the step. If the guardrail passes it, `finish` publishes it. If the guardrail trips, `Runner`
+raises an exception, `fail` is called, and readers never see the reply.
 """
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from agents import MessageOutputItem, RunResult
 
 from .._api_types import JsonObject
-from .._events import as_text, result_event
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
-from .._tool_call_ids import logged_id
+from ._delayed_tool_results import DelayedToolResults
 from ._input_guardrail_gate import InputGuardrailGate
 from ._reply_codec import reply_value
 from ._reply_recorder import ReplyRecorder
-from ._tool_output_codec import for_the_model
 
 _REPLY_STEP = "%answer"  # the step that publishes a reply
-_WITHHELD = '{"status":"withheld"}'  # the result of a call whose output no guardrail has released
 
 
 class DelayedEvents:
-    """The delayed events of one `invoke`: the function with which a host runs an agent of the SDK.
-
-    Its methods execute in the event loop of the run.
-    """
+    """The delayed events of one top-level agent. Use it only in the run's event loop."""
 
     def __init__(self, execution: Execution) -> None:
         self.input_gate = InputGuardrailGate()
         """Holds the agent's first reply back until the input guardrails have passed."""
-        self.attempts: dict[str, Attempt] = {}
+        self.tool_attempts: dict[str, Attempt] = {}
         """The attempts of the tools that have begun on this host, by the ids of their calls."""
         self.held_replies: list[JsonObject] = []
         """The values of model steps, until the output guardrails have passed them."""
-        self.held_results: dict[str, JsonObject] = {}
-        """The outcomes of tools by call id, until it is known what the model gets. Each durable tool adds its own."""
+        self.tool_results = DelayedToolResults(execution)
         self._execution = execution
-        # An earlier run can have paused for approvals. `_awaited` has its tool calls that still need a result, whether
-        # approved or not. `_denied` has those that a person has rejected, and only decides the metadata of the result.
-        self._awaited: set[str] = set()
-        self._denied: set[str] = set()
-
-    def expect_results(self, call_ids: set[str], denied: set[str]) -> None:
-        """Records the calls of an earlier run that get their results in this one, and the rejected ones among them."""
-        self._awaited, self._denied = set(map(logged_id, call_ids)), set(denied)
-
-    def record_result(self, call_id: str) -> None:
-        """Records that a step has given a call its result."""
-        self._awaited.discard(call_id)
-
-    async def publish_results(self, items: Iterable[Any]) -> None:
-        """Stores the results among some items of the SDK that readers lack."""
-        outputs: dict[str, Any] = {}
-        for item in items:
-            if isinstance(item, dict) and item.get("type") == "function_call":
-                outputs.pop(logged_id(item["call_id"]), None)  # the provider uses the id again
-            elif isinstance(item, dict) and item.get("type") == "function_call_output":
-                outputs[logged_id(item["call_id"])] = item["output"]
-        await self._publish_outputs(outputs)
 
     async def finish(self, result: RunResult) -> None:
         """Publishes what readers still lack, after the SDK's `Runner` has returned and no guardrail has tripped."""
-        await self.publish_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
+        tool_outputs = (item.raw_item for item in result.new_items if item.type.endswith("output_item"))
+        await self.tool_results.publish(tool_outputs)
         for reply in self.held_replies:
             await self._publish_reply(reply)
         message = _message_of_error_handler(result)
@@ -79,13 +50,13 @@ class DelayedEvents:
     async def fail(self) -> None:
         """After an exception, cancels the waiting model calls, and gives the held results a placeholder."""
         self.input_gate.cancel_model_calls()
-        await self._publish_outputs(dict.fromkeys(self.held_results, _WITHHELD))
+        await self.tool_results.withhold()
 
     async def time_out(self) -> None:
         """Like `fail`, after a timeout around the SDK's `Runner`. Each tool that it has cancelled ends as timed out."""
         timeouts = [
             self._execution.store_timeout(attempt, call_id, repeat=attempt.repeat)
-            for call_id, attempt in self.attempts.items()
+            for call_id, attempt in self.tool_attempts.items()
             if _needs_timeout_record(attempt)
         ]
         await asyncio.gather(*timeouts)
@@ -96,35 +67,6 @@ class DelayedEvents:
             ReplyRecorder(step._work, self._execution).finish(reply)
 
         await perform(self._execution, _REPLY_STEP, publish)
-
-    async def _publish_outputs(self, outputs: dict[str, Any]) -> None:
-        """Stores a result event for each tool call that lacks one. `outputs` has what the model gets, by call id."""
-        if self._is_next_model_call_replayed():
-            # An earlier host has published these results. A later reply can have open tool calls with the same ids,
-            # which must not get them.
-            return
-        for call_id, output in outputs.items():
-            if self._lacks_result(call_id):
-                await self._publish_output(call_id, output)
-
-    async def _publish_output(self, call_id: str, output: Any) -> None:
-        held = self.held_results.pop(call_id, None)
-        if held and for_the_model(held["output"]) == output:
-            output, metadata = held["output"], held["metadata"]
-        else:  # the SDK has made this result without the tool, or instead of its output
-            metadata = {"denied": True} if call_id in self._denied else {"failed": True}
-        self._denied.discard(call_id)
-        await self._execution.commit([result_event(call_id, as_text(output), metadata)])
-
-    def _is_next_model_call_replayed(self) -> bool:
-        scopes = self._execution.scopes
-        return scopes.order().has_unreplayed_steps and scopes.is_next("model")
-
-    def _lacks_result(self, call_id: str) -> bool:
-        calls_of_this_run = self._execution.has_result_by_call_id
-        if call_id in calls_of_this_run:
-            return not calls_of_this_run[call_id]
-        return call_id in self._awaited
 
 
 def _needs_timeout_record(attempt: Attempt) -> bool:

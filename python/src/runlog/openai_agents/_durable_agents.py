@@ -3,8 +3,8 @@
 All runs share the user's objects, so these must not change. `invoke` gives the SDK copies instead. Each copy points to
 its original, because the user's code and the SDK's stored approvals expect the original objects.
 
-A copied agent has a generated subclass, which wraps each model, handoff and guardrail that is assigned to it. Its tools
-are wrapped at the start of each turn, because MCP servers list theirs only then.
+The models, handoffs and guardrails of a copy are wrapped when they are assigned. Its tools are wrapped at the start of
+each turn, because MCP servers list theirs only then.
 """
 
 import copy
@@ -14,22 +14,21 @@ from typing import Any, TypeVar
 
 from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, RunContextWrapper, RunState, handoff
 
+from ._agent_subclass import ORIGINAL, durable_subclass
 from ._durable_tools import durable_tool
 from ._guardrails import durable_guardrails
 from ._handoffs import durable_handoff
 from ._invoke_state import Invocation
 from ._model_proxy import ModelProxy
-from ._private_api import PUBLIC_AGENT, current_agent, replace_current_agent, replace_open_calls
+from ._private_api import current_agent, replace_current_agent, replace_open_calls
 from ._unsupported_features import check_agent
 
 T = TypeVar("T")
 
-_ORIGINAL = "_runlog_original"
-
 
 def original_of(value: T) -> T:
     """Returns the user's agent, tool or handoff for a copy, and any other value as it is."""
-    return getattr(value, _ORIGINAL, value)
+    return getattr(value, ORIGINAL, value)
 
 
 def config_of(given: RunConfig | dict[str, Any] | None) -> RunConfig:
@@ -38,13 +37,11 @@ def config_of(given: RunConfig | dict[str, Any] | None) -> RunConfig:
 
 
 class DurableCopies:
-    """The copies for one invocation. The user's objects do not change, so all runs can share them."""
+    """The copies for one invocation, which is one call of the SDK's `Runner`."""
 
     def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
         self._invocation, self._wrap_model = invocation, wrap_model
         self._agents: dict[int, Agent[Any]] = {}  # each copy, by the id of its original
-        # Each copy and its original, by the id of the copy. The reference to the copy keeps that id in use.
-        self._originals: dict[int, tuple[Agent[Any], Agent[Any]]] = {}
 
     def config(self) -> RunConfig:
         """Returns the `run_config` for the copies."""
@@ -65,9 +62,8 @@ class DurableCopies:
             return self._agents[id(original)]
         check_agent(self._invocation, original)
         agent = self._agents[id(original)] = copy.copy(original)
-        agent.__class__ = self._class_for(original)
-        self._originals[id(agent)] = agent, original
-        # The `__setattr__` of the new class makes each of these durable.
+        agent.__class__ = durable_subclass(original, agent, wrap_field=self._field, get_tools=self._begin_turn)
+        # The new class passes each assigned value through `_field`.
         for name in ("model", "input_guardrails", "output_guardrails", "handoffs"):
             setattr(agent, name, getattr(original, name))
         return agent
@@ -77,45 +73,8 @@ class DurableCopies:
         original = self._invocation.agent = original_of(current_agent(state))
         # The copy becomes the current agent, and the owner of the open approvals of the original.
         replace_current_agent(state, self.agent(original), lambda owner: original_of(owner) is original)
-        # The open calls get durable tools and handoffs. A handoff looks up the id of its call in `calls`.
-        self._invocation.calls = replace_open_calls(state, self._tool, self._handoff)
-
-    def _class_for(self, original: Agent[Any]) -> type[Agent[Any]]:
-        """Returns a subclass that makes each assigned field durable.
-
-        A library can clone the copy, as Sentry does. A clone keeps only the fields and the class, so the wrapping must
-        be in the class.
-        """
-        copies, base = self, type(original)
-
-        class Durable(base):  # type: ignore[valid-type, misc]
-            def __setattr__(self, name: str, value: Any) -> None:
-                super().__setattr__(name, copies._field(name, value))
-
-            async def get_all_tools(self, run_context: RunContextWrapper[Any]) -> list[Any]:
-                return await copies._begin_turn(self, run_context)
-
-        # The subclass has the name of the user's class. Two attributes lead from an instance to its original: ours, and
-        # the one that the SDK reads.
-        for name in ("__name__", "__qualname__", "__module__"):
-            setattr(Durable, name, getattr(base, name))
-        for name in (_ORIGINAL, PUBLIC_AGENT):
-            setattr(Durable, name, _Default(lambda agent: self._original_of(agent, original)))
-        return Durable
-
-    def _original_of(self, agent: Agent[Any], source: Agent[Any]) -> Agent[Any]:
-        """Returns the original for `agent`, which is the copy of `source` or a clone of that copy.
-
-        If a clone has changed fields, it gets an original of its own with those fields.
-        """
-        if id(agent) not in self._originals:
-            original = source
-            if _fields_of(agent) != _fields_of(self._agents[id(source)]):
-                original = copy.copy(agent)
-                original.__class__ = type(source)
-            self._originals[id(agent)] = agent, original
-        _, original = self._originals[id(agent)]
-        return original
+        handoff_calls = replace_open_calls(state, tool=self._tool, handoff=self._handoff)
+        self._invocation.calls = handoff_calls  # the SDK does not tell a handoff the id of its call, so it looks here
 
     async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
         """Returns the tools of an agent, also those of MCP servers. The SDK calls this at the start of each turn."""
@@ -151,35 +110,21 @@ class DurableCopies:
 
         Other tools, and the copies that this invocation has made, stay the same.
         """
-        if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
+        if not isinstance(given, FunctionTool) or self._invocation.is_durable(given.on_invoke_tool):
             return given
         original = original_of(given)
         return _link_to_original(original, durable_tool(self._invocation, original))
 
     def _handoff(self, given: Agent[Any] | Handoff[Any, Any]) -> Handoff[Any, Any]:
         """Returns the durable copy of a handoff. An agent in `handoffs` is short for `handoff(agent)`."""
-        if isinstance(given, Handoff) and self._invocation.owns(given.on_invoke_handoff):
+        if isinstance(given, Handoff) and self._invocation.is_durable(given.on_invoke_handoff):
             return given
         original = handoff(given) if isinstance(given, Agent) else original_of(given)
         return _link_to_original(original, durable_handoff(self._invocation, original, self.agent))
 
 
-class _Default:
-    """A descriptor like a property, but an object can get a value of its own."""
-
-    def __init__(self, get: Callable[[Any], Any]) -> None:
-        self._get = get
-
-    def __get__(self, instance: object, _: type) -> Any:
-        return self if instance is None else self._get(instance)
-
-
-def _fields_of(agent: Agent[Any]) -> list[Any]:
-    return [getattr(agent, field.name) for field in dataclasses.fields(agent) if field.init]
-
-
 def _link_to_original(original: T, copied: T) -> T:
-    setattr(copied, _ORIGINAL, original)
+    setattr(copied, ORIGINAL, original)
     return copied
 
 

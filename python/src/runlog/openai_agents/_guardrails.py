@@ -1,11 +1,8 @@
 """Runs the SDK's guardrails as steps. Many call a model, so a new host could otherwise get another verdict.
 
-The guardrails of agents and of tools differ. One of an agent gets the context as its first argument, and returns
-`tripwire_triggered`. One of a tool gets an object with the context, and returns a `behavior`. The step stores either
-as `verdict`.
-
-An `Invocation` is the state of one call of the SDK's `Runner`. A tool, a handoff or a guardrail can make such a call
-itself, to run an *inner agent*. That tool, handoff or guardrail is then the `caller` of the inner invocation.
+| guardrail of | its first argument         | the stored `verdict` | name of the step          |
+| an agent     | the context                | `tripwire_triggered` | `%guardrail:NAME`         |
+| a tool       | an object with the context | `behavior`           | `%guardrail:NAME:CALL_ID` |
 """
 
 import copy
@@ -33,63 +30,64 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
-    """Returns a copy of a guardrail whose function runs as a step.
-
-    `invocation.own` marks that function, so a guardrail that is such a copy already is returned as it is.
-    """
-    if invocation.owns(guardrail.guardrail_function):
+    if invocation.is_durable(guardrail.guardrail_function):
         return guardrail
     label = guardrail.get_name()
-    is_agent_guardrail = isinstance(guardrail, InputGuardrail | OutputGuardrail)
 
-    async def check_once(*arguments: Any) -> Any:
-        wrapper = arguments[0] if is_agent_guardrail else arguments[0].context
-        # `escape` encodes each `%` in the names of the user's steps, so none of them can have this name.
-        name = f"%guardrail:{escape(label)}" + ("" if is_agent_guardrail else f":{escape(wrapper.tool_call_id)}")
-        local_outputs = []  # gets the original output if the guardrail runs on this host, and stays empty in a replay
-
-        async def work(_: Attempt) -> JsonObject:
-            output = await await_if_needed(guardrail.guardrail_function(*arguments))
-            local_outputs.append(output)
-            verdict = bool(output.tripwire_triggered) if is_agent_guardrail else output.behavior
-            return {"verdict": verdict, **encoded(output.output_info)}
-
-        # The guardrail runs without a step in either of two cases:
-        # - It belongs to an inner agent that has outlived its caller, so no step can begin.
-        # - This host replays a run in which an older version of this package gave the guardrail no step.
-        runs_without_step = invocation.caller.ended or await in_loop(
-            invocation.execution.held_run.loop, _skip_step_if_unrecorded(invocation, name)
-        )
-        if runs_without_step:
-            return await await_if_needed(guardrail.guardrail_function(*arguments))
-        value = await invocation.step(name, work, label=label, context=wrapper.context)
-        if local_outputs:
-            return local_outputs[0]
-        output_class = GuardrailFunctionOutput if is_agent_guardrail else ToolGuardrailFunctionOutput
-        output_info = decoded(value, otherwise=None)
-        return output_class(output_info, value["verdict"])
-
-    async def check_input(*arguments: Any) -> Any:
-        """Also reports a pass to the gate that hides the first reply until all input guardrails have passed."""
-        output = await check_once(*arguments)
-        # Only the top-level agent has `delayed_events`, which holds its events back from readers.
-        if invocation.delayed_events and not output.tripwire_triggered:
+    async def check(*arguments: Any) -> Any:
+        output = await _Check(invocation, guardrail, label, arguments).perform()
+        # Readers get the first reply of the top-level agent only after all its input guardrails have passed.
+        if isinstance(guardrail, InputGuardrail) and invocation.delayed_events and not output.tripwire_triggered:
             invocation.delayed_events.input_gate.record_pass()
         return output
 
     copied = copy.copy(guardrail)
     copied.name = label
-    copied.guardrail_function = invocation.own(check_input if isinstance(guardrail, InputGuardrail) else check_once)
+    copied.guardrail_function = invocation.mark_durable(check)
     return copied
 
 
-async def _skip_step_if_unrecorded(invocation: Invocation, name: str) -> bool:
-    """Reports whether an earlier version of this package has run this guardrail without a step.
+class _Check:
+    """One call of a guardrail."""
 
-    If so, it uses up the number that the step would get, such as the 1 in `NAME#1`.
-    """
-    # The step may be called if an earlier host has recorded it, or if the replay is over.
-    if invocation.execution.scopes.is_next(invocation.prefix + name):
-        return False
-    invocation.execution.scopes.next_name(invocation.prefix + name)  # later calls have the same numbers on all hosts
-    return True
+    def __init__(self, invocation: Invocation, guardrail: Any, label: str, arguments: tuple[Any, ...]) -> None:
+        self._invocation, self._guardrail, self._label, self._arguments = invocation, guardrail, label, arguments
+        self._is_of_agent = isinstance(guardrail, InputGuardrail | OutputGuardrail)
+        self._sdk_context = arguments[0] if self._is_of_agent else arguments[0].context
+        self._step_name = f"%guardrail:{escape(label)}"  # no step of the user can begin like that: `%` is escaped
+        if not self._is_of_agent:
+            self._step_name += f":{escape(self._sdk_context.tool_call_id)}"
+        self._outputs_on_this_host: list[Any] = []
+
+    async def perform(self) -> Any:
+        """Runs or replays the guardrail, and returns its output for the SDK."""
+        invocation = self._invocation
+        if invocation.caller.ended:  # an agent inside a tool has outlived that tool, so no step can begin
+            return await self._call_guardrail()
+        if await in_loop(invocation.execution.held_run.loop, self._skip_step_if_unrecorded()):
+            return await self._call_guardrail()
+        stored = await invocation.step(
+            self._step_name, self._attempt, label=self._label, context=self._sdk_context.context
+        )
+        if self._outputs_on_this_host:
+            return self._outputs_on_this_host[0]
+        output_class = GuardrailFunctionOutput if self._is_of_agent else ToolGuardrailFunctionOutput
+        output_info = decoded(stored, otherwise=None)
+        return output_class(output_info, stored["verdict"])
+
+    async def _skip_step_if_unrecorded(self) -> bool:
+        """Returns True if this host replays a run in which an older version of this package gave the check no step."""
+        scopes, name = self._invocation.execution.scopes, self._invocation.prefix + self._step_name
+        if scopes.is_next(name):  # an earlier host has recorded the step, or the replay is over
+            return False
+        scopes.next_name(name)  # uses up the 1 in `NAME#1`, so that later calls have the same numbers on all hosts
+        return True
+
+    async def _attempt(self, _: Attempt) -> JsonObject:
+        output = await self._call_guardrail()
+        self._outputs_on_this_host.append(output)
+        verdict = bool(output.tripwire_triggered) if self._is_of_agent else output.behavior
+        return {"verdict": verdict, **encoded(output.output_info)}
+
+    async def _call_guardrail(self) -> Any:
+        return await await_if_needed(self._guardrail.guardrail_function(*self._arguments))

@@ -53,7 +53,7 @@ def durable_handoff(
         return copy_of(agent)
 
     copied = copy.copy(handoff)
-    copied.on_invoke_handoff = invocation.own(invoke)  # `own` marks it, so that it is not wrapped again
+    copied.on_invoke_handoff = invocation.mark_durable(invoke)
     if describe_failure:
         copied.failure_error_function = lambda context, error: (
             str(error) if isinstance(error, _Declined) else describe_failure(context, error)
@@ -93,7 +93,7 @@ class _HandoffCall:
             recall=self._record.update,  # gets the record if an earlier host has stored it
         )
         if invocation.delayed_events:
-            invocation.delayed_events.record_result(call_id)
+            invocation.delayed_events.tool_results.mark_published(call_id)
         if self._record.get("declined"):
             raise _Declined(text)
 
@@ -128,7 +128,7 @@ def _publishing_results(delayed_events: DelayedEvents, input_filter: Callable[[H
     """Wraps a handoff's `input_filter`. It is for the next model, so readers still get the results that it removes."""
 
     async def filtered(data: HandoffInputData) -> Any:
-        await delayed_events.publish_results(item.raw_item for item in data.new_items)
+        await delayed_events.tool_results.publish(item.raw_item for item in data.new_items)
         return await await_if_needed(input_filter(data))
 
     return filtered

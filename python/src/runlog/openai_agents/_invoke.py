@@ -86,16 +86,16 @@ async def invoke(
 
     approvals = Approvals(execution, agent, context, steering)
     # An earlier run may have paused for approvals, and stored the SDK's RunState. The chat can have gone on since then.
-    if state := await approvals.resume(context_lasts=context_lasts):
-        later_messages = agent_input.messages_after(approvals.call_id)
+    if resumed := await approvals.resume(context_lasts=context_lasts):
+        later_messages = agent_input.messages_after(resumed.decided_call_id)
         if approvals.is_state_outdated(later_messages):
             # The model has replied since the pause, which the state does not know. So start from the conversation.
-            await agent_input.use_history(later_messages, instead_of=state)
+            await agent_input.use_history(later_messages, instead_of=resumed.state)
             steering.inserted = []
         else:
             # Continue the state. Steering inserts the later messages into the next model call.
-            runner.adopt(state, approvals.open_calls, approvals.denied)
-            agent_input.input = state
+            runner.adopt(resumed.state, resumed.open_calls, resumed.denied_calls)
+            agent_input.input = resumed.state
             steering.continue_with(later_messages, agent_input.messages)
             options.pop("context", None)  # the state has it, together with the decisions
 

@@ -1,7 +1,8 @@
 """The state that the models, tools, handoffs and guardrails of one `Runner` call share, and how they run steps.
 
-`invoke` makes one `Invocation` for the top-level agent. A tool, a handoff or a guardrail can call `Runner` again. That
-agent is an "inner agent": it gets its own `Invocation`, and finds the code that has started it in `current_caller`.
+`invoke` calls the SDK's `Runner` with the agent "desk". That is the *top-level* `Invocation`, and `invoke` is its
+`Caller`. A tool of "desk" calls `Runner` again, with the agent "translator". This *inner agent* gets an `Invocation` of
+its own, whose `Caller` is the running tool. It finds that in `current_caller`.
 """
 
 import asyncio
@@ -79,13 +80,13 @@ class Invocation:
         """Whether a guardrail can reject the final output of the agent that has the turn."""
         return bool(self.agent.output_guardrails or self.config.output_guardrails)
 
-    def own(self, function: F) -> F:
+    def mark_durable(self, function: F) -> F:
         """Marks a wrapper function as durable for this invocation, so that it is not wrapped a second time."""
         setattr(function, _OWNER, self)
         return function
 
-    def owns(self, function: object) -> bool:
-        """Returns whether `own` has marked a function, or the one that it wraps with `functools.wraps`."""
+    def is_durable(self, function: object) -> bool:
+        """Returns whether `mark_durable` has marked a function, or the one that it wraps with `functools.wraps`."""
         return getattr(function, _OWNER, None) is self
 
     def id_of_step(self, call_id: str) -> str:
@@ -120,21 +121,21 @@ class Invocation:
         tracker = change_tracker_of(execution, context)
 
         async def call(step: Step) -> Any:
-            running = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
-            token = current_caller.set(running)  # inner agents that `work` starts find their caller here
-            cancelled = False
+            attempt = step._work
+            inner_caller = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
+            token = current_caller.set(inner_caller)  # for the inner agents that `work` starts
+            is_cancelled = False
             try:
-                # The tracker adds what the code changes in `context` to the step's record. `_work` is the Attempt.
-                with tracker.watching(step._work, label):
-                    return await in_loop(loop, work(step._work))
+                with tracker.watching(attempt, label):  # adds the changes of `context` to the step's record
+                    return await in_loop(loop, work(attempt))
             except asyncio.CancelledError:
-                # A tool in a thread cannot be cancelled. Do not mark it as ended: its inner agent must keep using
-                # steps, because a step is what stops that agent after the run has stopped.
-                cancelled = True
+                is_cancelled = True
                 raise
             finally:
-                # The same holds if the step has stopped waiting for its function (`is_given_up`), as after a timeout.
-                running.ended = not cancelled and not step._work.is_given_up
+                # After a cancel or a timeout, a tool in a thread goes on. Its inner agent must then keep using steps,
+                # because a step is what stops that agent after the run has stopped.
+                may_still_run = is_cancelled or attempt.is_given_up
+                inner_caller.ended = not may_still_run
                 current_caller.reset(token)
 
         def restore(record: JsonObject) -> None:

@@ -1,17 +1,12 @@
-"""All access to undocumented names of the OpenAI Agents SDK, so that an SDK update can break only this file.
+"""Reads and sets the undocumented attributes of the OpenAI Agents SDK, which an update of the SDK can break.
 
 `SDK.require` makes the import fail if a name is missing that all supported versions have. Names that only newer
 versions have are read with a default, and setting them has no effect on older versions.
-
-A "state" is the SDK's `RunState`, from which it continues after a pause for approvals. A "run" is here one call of the
-SDK's runner, and not a run of runlog.
 """
 
-import functools
 import json
 import weakref
-from collections.abc import AsyncIterator, Callable
-from contextvars import ContextVar
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from agents import Agent, FunctionTool, Handoff, RunResult, RunState, Usage, function_tool
@@ -80,6 +75,9 @@ From SDK 0.23 on, an approval belongs to an agent object. With this attribute, a
 """
 
 
+# Tools
+
+
 def agent_of_tool(tool: object) -> Any:
     """Returns the agent of a tool that `as_tool` has made, or None."""
     return getattr(tool, "_agent_instance", None)
@@ -118,6 +116,14 @@ def set_custom_data(context: ToolContext[Any], data: Any) -> None:
     context._custom_data = data
 
 
+def may_need_approval(mcp_server: object) -> bool:
+    """Reports whether a server has a `require_approval`."""
+    return bool(getattr(mcp_server, "_needs_approval_policy", False))
+
+
+# Models and handoffs
+
+
 def turn_decision(event: object) -> object:
     """Returns the model's decision on whether the agent's turn ends, or None if it has made none.
 
@@ -136,9 +142,7 @@ def set_agent_of_handoff(handoff: Handoff[Any, Any], agent: Agent[Any]) -> None:
     handoff._agent_ref = weakref.ref(agent)
 
 
-def may_need_approval(mcp_server: object) -> bool:
-    """Reports whether a server has a `require_approval`."""
-    return bool(getattr(mcp_server, "_needs_approval_policy", False))
+# Results and states. A state is the SDK's `RunState`, from which it continues after a pause for approvals.
 
 
 def set_last_agent(result: RunResult, agent: Agent[Any]) -> None:
@@ -193,12 +197,12 @@ def inner_results(state: RunState[Any]) -> dict[str, Any]:
     The value is None if the SDK keeps no such result, as for a plain tool.
     """
     response, scope = state._last_processed_response, state._agent_tool_state_scope_id
-    calls = [run.tool_call for run in response.functions] if response else []
+    calls = [function.tool_call for function in response.functions] if response else []
     return {call.call_id: tool_state.peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
 
 
 def original_input(state: RunState[Any]) -> Any:
-    """Returns the input with which the run of a state has begun."""
+    """Returns the input that the SDK's runner got before it made this state."""
     return state._original_input
 
 
@@ -206,32 +210,3 @@ def set_usage(state: RunState[Any], usage: Usage) -> None:
     """Makes a state count its tokens in another object."""
     assert state._context is not None
     state._context.usage = usage
-
-
-chunk_reader: ContextVar[Callable[[Any], None] | None] = ContextVar("runlog_chunk_reader", default=None)
-"""A function that watches the streams of Chat Completions. It gets None when a stream starts, and then each chunk.
-
-The SDK reports `response.completed` however such a stream ends. Only the chunks show whether the reply is whole.
-"""
-
-
-def _pass_chunks_on() -> None:
-    """Patches the SDK, so that `chunk_reader` gets the chunks of Chat Completions."""
-    module = SDK.require("agents.models.chatcmpl_stream_handler", "ChatCmplStreamHandler.handle_stream")
-    handle = module.ChatCmplStreamHandler.handle_stream.__func__
-
-    async def read(stream: AsyncIterator[Any], reader: Callable[[Any], None]) -> AsyncIterator[Any]:
-        reader(None)
-        async for chunk in stream:
-            reader(chunk)
-            yield chunk
-
-    @functools.wraps(handle)
-    def handle_stream(cls: type, response: Any, stream: Any, *arguments: Any, **options: Any) -> Any:
-        reader = chunk_reader.get()
-        return handle(cls, response, read(stream, reader) if reader else stream, *arguments, **options)
-
-    module.ChatCmplStreamHandler.handle_stream = classmethod(handle_stream)
-
-
-_pass_chunks_on()

@@ -1,15 +1,12 @@
 """Finds the attachments in `run.messages` that a model provider has rejected in an earlier run.
 
-They must be replaced by placeholders, or each later run of the thread would fail, too. The agent can have trimmed or
-rearranged `run.messages`. So this module finds the rejections in the whole conversation of the log (the branch), and
-then keeps those whose attachments are still in `run.messages`.
+Message m1 has a broken PDF, and run 1 fails. Run 2 must send a placeholder instead, or it would fail, too. But the
+agent can have changed `run.messages`: it may have dropped m1, or moved the PDF into another message. So the rejections
+are looked up for all messages of the log, and then limited to the attachments that `run.messages` still has.
 """
 
-from collections.abc import Collection
 from typing import Any
 
-from .._api_types import JsonObject
-from .._attachments._attachment_rejection_state import Attachment
 from .._attachments._placeholders import RejectedMessages
 from .._attachments._prompt_attachment_hashes import attachment_name, attachments_of
 from .._rejected_attachments import read_rejected
@@ -18,22 +15,18 @@ from .._run import Run
 
 async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     """Returns the attachments of `run.messages`, each with its rejection by `model` if it has one."""
-    messages_by_id = {message.get("id"): message for message in run.messages}
-    # The search needs the whole branch. Use the agent's version of each message, or the log's if the agent dropped it.
-    branch = [messages_by_id.get(message["id"], message) for message in run._execution.branch["messages"]]
-    # `files` has each `Attachment` of the branch, with the `index` of its message, and a digest as its `name`.
-    files = (await read_rejected(run._execution, branch, model)).files
-    in_kept_messages = {file for file in files if branch[file.index]["id"] in messages_by_id}
-    # The result keeps only the ids of dropped messages, so that each `index` stays valid. With their content, a similar
-    # message of the prompt could be mistaken for them, and get their placeholders.
-    conversation = [messages_by_id.get(message["id"], {"id": message["id"]}) for message in branch]
-    return RejectedMessages(conversation, _with_moved_files(in_kept_messages, files, run.messages))
+    kept_by_id = {message.get("id"): message for message in run.messages}
+    # All messages of the log, each in the agent's version if the agent has kept it.
+    all_messages = [kept_by_id.get(message["id"], message) for message in run._execution.branch["messages"]]
+    attachments = (await read_rejected(run._execution, all_messages, model)).files
 
+    # An attachment has the `index` of its message in `all_messages`, and a digest of its content as its `name`.
+    unmoved = {attachment for attachment in attachments if all_messages[attachment.index]["id"] in kept_by_id}
+    names_in_use = {attachment_name(part) for message in run.messages for part in attachments_of(message)}
+    moved_names = names_in_use - {attachment.name for attachment in unmoved}
+    in_use = [attachment for attachment in attachments if attachment in unmoved or attachment.name in moved_names]
 
-def _with_moved_files(
-    in_same_message: set[Attachment], files: Collection[Attachment], messages: list[JsonObject]
-) -> list[Attachment]:
-    """Returns the files that have stayed in their message, and those that the agent has put into other messages."""
-    names_in_messages = {attachment_name(part) for message in messages for part in attachments_of(message)}
-    moved_names = names_in_messages - {file.name for file in in_same_message}
-    return [file for file in files if file in in_same_message or file.name in moved_names]
+    # Of a dropped message, only the id stays, so that each `index` is still valid. With its content, a similar message
+    # of the prompt could be mistaken for it, and get its placeholders.
+    with_dropped_emptied = [kept_by_id.get(message["id"], {"id": message["id"]}) for message in all_messages]
+    return RejectedMessages(with_dropped_emptied, in_use)

@@ -12,7 +12,8 @@ from agents.items import TResponseOutputItem
 
 from .._api_types import JsonObject
 from .._breaks import is_broken_stream
-from ._private_api import chunk_reader, turn_decision
+from ._chunk_reader_patch import chunk_reader
+from ._private_api import turn_decision
 from ._reply_codec import reply_value, tokens_of, turn_of
 
 # Errors inside a stream that are worth a retry. Without a stream, the provider's client would retry them itself.

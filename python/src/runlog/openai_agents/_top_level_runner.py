@@ -44,7 +44,7 @@ class TopLevelRunner:
         self._copies.adopt(state)
         # `_copies.adopt` has put the handoffs of the state's last reply into `invocation.calls`.
         handoff_calls = {call.call_id for call in self.invocation.calls}
-        self._delayed_events.expect_results(open_calls | handoff_calls, denied_calls)
+        self._delayed_events.tool_results.expect(open_calls | handoff_calls, denied_calls)
 
     async def run(
         self, agent: Agent[Any], input: Any, options: dict[str, Any], steering: SteeringMessages
@@ -68,7 +68,7 @@ class TopLevelRunner:
 
         async def prepare(data: CallModelData[Any]) -> Any:
             events.input_gate.record_model_call()
-            await events.publish_results(data.model_data.input)
+            await events.tool_results.publish(data.model_data.input)
             steered_input = await steering.insert_into(data.model_data.input, data.context)
             # Some providers reuse a tool call id, and the SDK would keep only its last result. So number the repeats.
             data.model_data.input = with_numbered_calls(steered_input)
