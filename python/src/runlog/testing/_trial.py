@@ -1,11 +1,10 @@
-"""A trial of a crash test: one run of the agent with at most one crash.
+"""A trial of a crash test: one run of the agent with at most one crash, with its children and the runs that resume it.
 
-It includes the run's children, and the runs that resume its interrupts. All trials share one cluster, so the ids of a
-trial's runs and threads begin with its `prefix`. `_trial_scheduler.py` gives the trial its runs (`work`), and polls
-it (`check_idle`). When all trials only wait, the scheduler *skips* time: it moves the cluster's clock forward.
+An agent calls the step "charge", and sleeps for eight hours. In one trial, the first host dies at the *point* before
+"charge". A second host takes over, charges, and begins the sleep. Now the trial is *idle*. The scheduler polls for that
+with `check_idle`, and when all trials are idle, it moves the clock of their shared cluster forward.
 
-A *point* is a moment at which a host can die, such as before the function of a step. The tested agent gets a function
-`effect`, with which it reports its side effects.
+The agent reports its side effects, such as the charge, with a function `effect` that each host gives it.
 """
 
 import asyncio
@@ -20,13 +19,12 @@ from .._api_types import JsonObject
 from .._client import Client
 from .._run import Agent, Run
 from .._runtime._thread_origins import context_of_caller
-from .._runtime._user_functions import await_if_needed
-from .._typed import name_of_agent
 from ._agent_under_test import AgentUnderTest
 from ._crash_points import CrashPoint
 from ._crashing_host import CrashingHost
 from ._effects import Effects
 from ._run_probe import RunProbe
+from ._trial_run_creation import TrialRunCreator
 
 # The effects of the current trial, and the host of the calling code. `effect` reads them here, because an agent can
 # keep an `effect` function that was made for another host.
@@ -37,7 +35,9 @@ class Trial:
     """One trial. It has one simulated host, and a second one if the first dies."""
 
     def __init__(self, log: Client, tested: AgentUnderTest, dies_at: Callable[[CrashPoint], bool]) -> None:
-        self.log, self.prefix = log, f"{uuid.uuid4().hex[:12]}:"
+        self.log, self.tested = log, tested
+        self.prefix = f"{uuid.uuid4().hex[:12]}:"
+        """The start of the ids of this trial's runs and threads."""
         self.thread_id = f"{self.prefix}thread"
         self.hosts: list[CrashingHost] = []
         self.agents: dict[str | None, Agent] = {}
@@ -51,8 +51,8 @@ class Trial:
         """The input of each run, by run id. The report describes a child by its input."""
         self.runs: list[JsonObject] = []
         """The runs at the last check, the oldest first."""
-        self._tested, self._dies_at = tested, dies_at
-        self._resumed_ids: set[str] = set()
+        self._dies_at = dies_at
+        self._run_creator = TrialRunCreator(log, tested, self.prefix, self.thread_id, on_create=self._count_activity)
         # Counts all activity: runs that are created or begun, and points that are reached. If the count has grown since
         # `check_idle` began, the result of that check is outdated.
         self._activity_count = 0
@@ -73,11 +73,11 @@ class Trial:
     async def start(self) -> None:
         """Creates the first host and the run."""
         await self._start_host()
-        await self._create_run(self._tested.input, self.thread_id, name_of_agent(self._tested.agent))
+        await self._run_creator.create_first_run()
 
     async def work(self, run: Run, name: str | None) -> Any:
         """Executes a run with the agent `name` of the living host. If the first host has died, it starts the second."""
-        self._activity_count += 1
+        self._count_activity()
         async with self._starting:
             if self.hosts[-1].is_dead:
                 try:
@@ -111,12 +111,12 @@ class Trial:
         if not self._host_is_idle():
             return None
         activity_count = self._activity_count
-        waits_by_run_id = {probe.held_run.run_id: probe.execution.waits for probe in self._probes_of_held_runs()}
+        waits_by_run_id = {probe.held_run.run_id: probe.execution.waits for probe in self.probes_of_held_runs()}
         await self._list_runs()
-        open_runs = self._open_runs()
+        open_runs = self.open_runs()
         if any(self._has_work(run, is_held=run["runId"] in waits_by_run_id) for run in open_runs):
             return None
-        if await self._resume_interrupts():
+        if await self._run_creator.resume_interrupts(self.runs):
             return None
         # Ask the cluster once for messages and ended children, because the long poll may not have reported them yet.
         await asyncio.gather(*(waits.refresh() for waits in waits_by_run_id.values()), return_exceptions=True)
@@ -126,55 +126,41 @@ class Trial:
             return None
         return min([math.inf, *timeouts, *(waits.seconds_left for waits in waits_by_run_id.values())])
 
-    def why_stuck(self) -> str | None:
-        """Says why an idle trial is stuck, or returns None if it is over. It is over when its main thread has ended."""
-        open_runs = self._open_runs()
-        if all(run["threadId"] != self.thread_id for run in open_runs):
-            return None
-        for run in open_runs:
-            if run.get("agent") not in self.agents and _wait_of(run) != "caller":
-                return _describe_missing_agent(run)
-        if any(run.get("pendingInterrupts") for run in self.runs):
-            # `answer` is the argument of `crash_test` that becomes `decide`.
-            return "It waits for a decision on an interrupt." + ("" if self._tested.decide else " Pass answer.")
-        return f"It waits {self.describe_open_steps()}."
-
-    def describe_open_steps(self) -> str:
-        """Names the steps that have no outcome."""
-        steps = [name + line for probe in self._probes_of_held_runs() for name, line in probe.line_by_open_step.items()]
-        return f"in the step {', '.join(steps)}" if steps else "outside steps"
-
     async def stop(self) -> None:
-        """Cancels the runs that are left. Otherwise each later skip of the shared clock would wait for them."""
-        await asyncio.gather(*(self.log.cancel(run["runId"]) for run in self._open_runs()))
+        """Cancels the runs that are left. Otherwise each later move of the shared clock would wait for them."""
+        await asyncio.gather(*(self.log.cancel(run["runId"]) for run in self.open_runs()))
+
+    def open_runs(self) -> list[JsonObject]:
+        """Returns the runs that had not ended at the last check."""
+        return [run for run in self.runs if not run["ended"]]
+
+    def probes_of_held_runs(self) -> list[RunProbe]:
+        """Returns the probes of the runs that a host currently holds."""
+        return [probe for probe in self.probes if not probe.held_run.dropped.is_set()]
 
     async def _list_runs(self) -> None:
         self.runs = [cast(JsonObject, run) async for run in self.log.runs(prefix=self.prefix)][::-1]
         assert self.runs, "the list lacks the run of the trial"
 
-    def _open_runs(self) -> list[JsonObject]:
-        return [run for run in self.runs if not run["ended"]]
-
-    def _probes_of_held_runs(self) -> list[RunProbe]:
-        """Returns the probes of the runs that a host currently holds."""
-        return [probe for probe in self.probes if not probe.held_run.dropped.is_set()]
-
     def _host_is_idle(self) -> bool:
         # In each run, all steps only wait, and no append is pending.
         return all(
             probe.execution.waits.is_idle and probe.execution.writer.is_idle and not probe.held_run.has_stopped
-            for probe in self._probes_of_held_runs()
+            for probe in self.probes_of_held_runs()
         )
 
     def _has_work(self, run: JsonObject, *, is_held: bool) -> bool:
         """Returns whether a held run is being cancelled, or whether a run that no host holds is about to get one."""
         if is_held:
             return bool(run.get("cancelRequested"))
-        return run.get("agent") in self.agents and _wait_of(run) not in ("thread", "caller", "limit")
+        return run.get("agent") in self.agents and wait_of(run) not in ("thread", "caller", "limit")
+
+    def _count_activity(self) -> None:
+        self._activity_count += 1
 
     def _record_point(self, point: CrashPoint) -> bool:
         """Records a point of the first host, and returns whether that host dies there. The second host never dies."""
-        self._activity_count += 1
+        self._count_activity()
         if len(self.hosts) > 1:
             return False
         self.points.append(point)
@@ -188,48 +174,14 @@ class Trial:
             effects, caller = context_of_caller().get(_current, (self.effects, host))
             effects.add(caller, name, key)
 
-        self.agents = await self._tested.create_agents(effect)
-
-    async def _create_run(self, input: JsonObject, thread_id: str, agent: str | None) -> None:
-        self._activity_count += 1
-        run_id = f"{self.prefix}run-{len(self._resumed_ids)}"  # `_list_runs` selects by this prefix
-        ids = {"runId": run_id, "threadId": thread_id}
-        input = {name: value for name, value in input.items() if name not in ids}
-        metadata = self._tested.metadata if thread_id == self.thread_id else None
-        # A run is lost after `takeoverMs` without a live host. Here that is ten minutes.
-        fields = {"input": input, "agent": agent, "metadata": metadata, "takeoverMs": 600_000}
-        await self.log._session.run_creator.ask(ids | fields, None)
-
-    async def _resume_interrupts(self) -> bool:
-        """Creates the runs that resume new interrupts, and returns whether there were any."""
-        decide = self._tested.decide
-        interrupted = [
-            run for run in self.runs if run.get("pendingInterrupts") and run["runId"] not in self._resumed_ids
-        ]
-        if not decide or not interrupted:
-            return False
-        for run in interrupted:
-            self._resumed_ids.add(run["runId"])
-            resume = []
-            async for listed in self.log.interrupts(thread_id=run["threadId"]):
-                if listed["runId"] == run["runId"]:
-                    payload = await await_if_needed(decide(listed | listed["interrupt"]))
-                    resume.append({"interruptId": listed["interruptId"], "status": "resolved", "payload": payload})
-            if resume:
-                await self._create_run({"resume": resume}, run["threadId"], run.get("agent"))
-        return True
+        self.agents = await self.tested.create_agents(effect)
 
 
 def _seconds_until_timeouts(runs: list[JsonObject], time_of_log: Callable[[], float]) -> list[float]:
     return [run["timeoutAt"] / 1000 - time_of_log() for run in runs if "timeoutAt" in run]
 
 
-def _describe_missing_agent(child: JsonObject) -> str:
-    which = f'of the agent "{child["agent"]}"' if child.get("agent") else "whose agent is None"
-    return f"It waits for a child {which}. Add that to agents."
-
-
-def _wait_of(run: JsonObject) -> str | None:
+def wait_of(run: JsonObject) -> str | None:
     """Returns what a run waits for, as a list of runs names it.
 
     "thread" means the older runs of its thread, "caller" the end of the run that has deferred it, and "limit" a slot in

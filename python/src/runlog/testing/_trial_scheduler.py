@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .._run import Run
+from ._stuck_trials import describe_open_steps, why_stuck
 from ._test_cluster import LONGEST_SKIP, TestCluster, jump
 from ._trial import Trial
 from ._trial_report import Report, report_of
@@ -145,9 +146,9 @@ class TrialScheduler:
             if poll.can_skip_time or seconds_until_due is None:
                 self._time_left[trial] -= self._clock() - poll.began_at
             if self._time_left[trial] <= 0:
-                timed_out[trial] = f"It still works after {self._timeout:g} s, {trial.describe_open_steps()}."
+                timed_out[trial] = f"It still works after {self._timeout:g} s, {describe_open_steps(trial)}."
         return timed_out
 
 
 async def _ending_of(trial: Trial) -> Ending:
-    return trial.why_stuck() or await report_of(trial)
+    return why_stuck(trial) or await report_of(trial)
