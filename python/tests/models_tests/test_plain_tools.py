@@ -257,7 +257,7 @@ async def test_a_tool_that_still_works_keeps_its_call(
 async def test_a_declined_call_needs_no_warning(
     stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog.models._tool_result_storing.durable_tool_names", names := set())
+    monkeypatch.setattr("runlog.models._tools._tool_result_storing.durable_tool_names", names := set())
     monkeypatch.setattr("runlog.models._durable_tool.durable_tool_names", names)
 
     @durable_tool

@@ -139,7 +139,7 @@ async def test_a_provider_may_use_an_id_again(stage: Stage, providers: Providers
 async def test_parallel_agents_get_their_own_calls_among_equal_ones(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog.models._expected_tool_calls.HEAD_START", 300)
+    monkeypatch.setattr("runlog.models._tools._expected_tool_calls.HEAD_START", 300)
     model = providers.model({"calls": [call("charge", euros=5)]})
 
     async def agent(run: runlog.Run) -> dict[str, str]:
@@ -160,7 +160,7 @@ async def test_parallel_agents_get_their_own_calls_among_equal_ones(
 async def test_a_tool_does_not_guess_among_replies(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog.models._expected_tool_calls.HEAD_START", 0)
+    monkeypatch.setattr("runlog.models._tools._expected_tool_calls.HEAD_START", 0)
     model = providers.model({"calls": [call("charge", euros=5)]})
 
     @durable_tool

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from .._api_types import JsonObject
-from ._built_in_tools_and_sources import ReplyExtra
 from ._live_events import LiveEvents
+from ._providers._built_in_tools_and_sources import ReplyExtra
 from ._stream_compaction import DeltaPatterns
 
 

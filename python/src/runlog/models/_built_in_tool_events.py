@@ -14,15 +14,15 @@ from .._errors import RunlogError
 from .._events import as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
-from ._built_in_tools_and_sources import ReplyExtra
 from ._earlier_replies import earlier_replies
-from ._earlier_tool_calls import EarlierCalls
 from ._live_events import LiveEvents
-from ._provider_json import objects_in
+from ._providers._built_in_tools_and_sources import ReplyExtra
+from ._providers._provider_json import objects_in
 from ._reply_record import StoredReply, calls_in, extras_of
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates
-from ._unique_tool_call_ids import new_call_id
+from ._tools._earlier_tool_calls import EarlierCalls
+from ._tools._unique_tool_call_ids import new_call_id
 
 _MAX_CHARACTERS, _MAX_EVENTS = 100_000, 300  # of the extras that share the append of the record
 # The types of Responses items with the result of a built-in tool, such as `shell_call_output`.

@@ -21,11 +21,11 @@ from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
-from ._earlier_tool_calls import EarlierCalls
-from ._expected_tool_calls import durable_tool_names
-from ._provider_json import without
-from ._tool_invocation import CALL_ID, ToolInvocation
-from ._tool_step_choice import choose_tool_step
+from ._providers._provider_json import without
+from ._tools._earlier_tool_calls import EarlierCalls
+from ._tools._expected_tool_calls import durable_tool_names
+from ._tools._tool_invocation import CALL_ID, ToolInvocation
+from ._tools._tool_step_choice import choose_tool_step
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -14,8 +14,8 @@ from .._cluster._prompt_reads import read_prompt
 from .._rejected_attachments import read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
-from ._denied_tool_calls import store_denials
-from ._stale_thinking import EarlierThinking, is_as_signed, without_thinking
+from ._providers._stale_thinking import EarlierThinking, is_as_signed, without_thinking
+from ._tools._denied_tool_calls import store_denials
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 

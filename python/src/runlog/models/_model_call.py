@@ -19,20 +19,20 @@ from .._run import Run
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import StepOptions, perform
-from ._anthropic import AnthropicFormat
 from ._built_in_tool_events import ExtraEvents
 from ._calling_run import ADVICE
 from ._failures import SdkResponse
+from ._providers._anthropic import AnthropicFormat
+from ._providers._stale_thinking import EarlierThinking
+from ._providers._thinking_digests import setup_digest_of
 from ._reply_fetcher import Send, fetch_reply
 from ._reply_rebuilding import response_of
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import ModelRequest
 from ._scope_state import ScopeStates
-from ._stale_thinking import EarlierThinking
-from ._thinking_digests import setup_digest_of
-from ._tool_call_registration import register_tool_calls
-from ._tool_result_pairing import ResultPairing, position_of
-from ._tool_results_in_requests import SentResult, results_in
+from ._tools._tool_call_registration import register_tool_calls
+from ._tools._tool_result_pairing import ResultPairing, position_of
+from ._tools._tool_results_in_requests import SentResult, results_in
 
 _REJECTION_DELAY = 0.02  # seconds before `run_ended`. A loop that catches it must not block the host
 

@@ -11,13 +11,13 @@ from .._step import Attempt
 from .._steps._execution import Execution
 from ._background_responses import BackgroundResponses
 from ._built_in_tool_events import ExtraEvents
-from ._earlier_tool_calls import EarlierCalls
 from ._live_events import LiveEvents
 from ._reply_reading import ResponseReader
 from ._reply_record import StoredReply, calls_in
 from ._request_recognition import BackgroundResponse, ModelRequest
 from ._scope_state import ScopeStates
-from ._unique_tool_call_ids import assign_log_ids, replace_repeated_ids
+from ._tools._earlier_tool_calls import EarlierCalls
+from ._tools._unique_tool_call_ids import assign_log_ids, replace_repeated_ids
 
 
 @dataclass

@@ -18,11 +18,11 @@ from ._api_format import BrokenStream
 from ._background_responses import is_unfinished
 from ._failures import no_reply_error, reported_error, request_ids_in, status_error
 from ._live_events import LiveEvents
+from ._providers._sse import EventParser, ServerSentEvent
 from ._reply_rebuilding import response_of, set_echoed_fields
 from ._reply_record import StoredReply, calls_in
 from ._reply_usage import usage_of
 from ._request_recognition import ModelRequest
-from ._sse import EventParser, ServerSentEvent
 from ._stream_compaction import CompactedStream
 from ._stream_packing import pack_frames
 

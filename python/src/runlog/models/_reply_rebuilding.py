@@ -10,7 +10,7 @@ from typing import Any
 from .._api_types import JsonObject
 from ._api_format import ApiFormat
 from ._failures import SdkResponse
-from ._provider_json import objects_in
+from ._providers._provider_json import objects_in
 from ._reply_record import StoredReply
 from ._request_recognition import ModelRequest
 from ._stream_packing import unpack_frames

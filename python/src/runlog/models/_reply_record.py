@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from .._api_types import JsonObject
 from ._api_format import ApiFormat, ToolCall
-from ._built_in_tools_and_sources import ReplyExtra, combine_extras
+from ._providers._built_in_tools_and_sources import ReplyExtra, combine_extras
 from ._request_recognition import ModelRequest
 
 StoredReply = JsonObject

@@ -2,7 +2,7 @@
 
 from .._api_types import JsonObject
 from ._api_format import ApiFormat
-from ._provider_json import sum_of
+from ._providers._provider_json import sum_of
 
 
 def usage_of(reply: ApiFormat, requested_model: str) -> list[JsonObject]:

@@ -13,8 +13,8 @@ from .._run import Run
 from .._runtime._thread_origins import context_of_caller
 from ._background_responses import BackgroundResponses
 from ._httpx_client_cache import package_of
+from ._providers._stale_thinking import EarlierThinking
 from ._request_recognition import ModelRequest, is_unsupported_bedrock_call, model_request, poll_request, polled_id
-from ._stale_thinking import EarlierThinking
 
 _HEADERS_ABOUT_BODY = ("content-length", "content-encoding", "transfer-encoding")
 

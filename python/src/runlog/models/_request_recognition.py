@@ -12,11 +12,11 @@ from typing import Any, NamedTuple, TypedDict
 
 from .._api_types import JsonObject
 from .._events import dicts_in, parse_object
-from ._anthropic import AnthropicFormat
 from ._api_format import ApiFormat
-from ._chat_completions import ChatCompletionsFormat
-from ._gemini import GeminiFormat
-from ._openai_responses import ResponsesFormat
+from ._providers._anthropic import AnthropicFormat
+from ._providers._chat_completions import ChatCompletionsFormat
+from ._providers._gemini import GeminiFormat
+from ._providers._openai_responses import ResponsesFormat
 from ._request_normalization import hash_forms
 
 

@@ -13,8 +13,8 @@ from .._records._dropped_model_calls import RecordedModelCalls
 from .._records._scope_history import scope_of
 from .._step import SUMMARY_STEP, Attempt
 from .._steps._execution import Execution
-from ._expected_tool_calls import ExpectedCall
 from ._step_names import StepNames
+from ._tools._expected_tool_calls import ExpectedCall
 
 # The step of a tool is named `tool:…`, or `call:…` if its result is not part of the conversation. The step of a
 # summary counts as a tool, because its model calls are not part of the conversation either.

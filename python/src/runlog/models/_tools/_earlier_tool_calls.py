@@ -1,0 +1,122 @@
+"""Lists the tool calls that earlier runs of the thread have left without a result.
+
+A run can end before a tool has run, usually with an interrupt that asks for an approval. A later run then executes the
+tool, or stores a denial as its result. For that, it needs each open tool call with the state of its interrupt.
+"""
+
+import asyncio
+from typing import NamedTuple
+
+from ..._api_types import JsonObject
+from ..._errors import RunlogError
+from ..._steps._execution import Execution
+from ..._steps._scope import escape
+from .._providers._provider_json import objects_in
+from ._tool_call_interrupt_states import UNDECIDED_STATES, ToolCallInterrupts, state_of_call
+
+
+class EarlierCall(NamedTuple):
+    """A tool call of an earlier run to which this run may give a result."""
+
+    id: str
+    name: str
+    arguments: str
+    interrupt_state: str | None
+    """The state of the interrupt about this call, if it has one. `_tool_call_interrupt_states.py` lists the states."""
+    has_begun: bool
+    """Whether its tool began in a run that did not finish. The step continues that work, or returns its result."""
+    is_due: bool
+    """Whether this run is expected to execute it: it is in the last reply, or this run resumes an interrupt."""
+
+    @property
+    def step(self) -> str:
+        """The name of the step of its tool."""
+        return f"tool:{escape(self.id)}"
+
+    @property
+    def is_denied(self) -> bool:
+        """Whether this run denies or cancels its interrupt."""
+        return self.interrupt_state in ("denied", "cancelled")
+
+
+class _CallInTranscript(NamedTuple):
+    function: JsonObject
+    """The call's `name` and `arguments`."""
+    is_in_last_reply: bool
+
+
+class EarlierCalls:
+    """The open tool calls of earlier runs, read once. Use it only in the host's event loop."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.interrupts = ToolCallInterrupts(execution)
+        self._execution = execution
+        self._calls: list[EarlierCall] | None = None
+        self._lock = asyncio.Lock()  # parallel tools keep their order
+
+    async def all(self) -> list[EarlierCall]:
+        """Returns the calls, those of the newest message first."""
+        async with self._lock:
+            if self._calls is None:
+                try:
+                    self._calls = await self._read_open_calls()
+                except RunlogError as error:
+                    # A ticket can be limited to this run. The host then cannot read earlier runs, and ignores them.
+                    if error.code != "forbidden":
+                        raise
+                    self._calls = []
+            return self._calls
+
+    async def undecided_interrupt_about(self, call_id: str) -> str | None:
+        """Checks a tool call that the transcript has a result for, before its tool runs again.
+
+        If this run has no decision on the call's newest interrupt, it returns its state, such as "pending".
+        Otherwise, or if the call has no result or no interrupt, it returns None.
+        """
+        ids_with_result = [message.get("toolCallId") for message in self._earlier_messages()]
+        async with self._lock:
+            interrupts = await self.interrupts.read([call_id]) if call_id in ids_with_result else []
+        # `read` returns all interrupts, the newest first. Only those about the given call have a `call_id`.
+        newest_state = next((interrupt.state for interrupt in interrupts if interrupt.call_id), None)
+        return newest_state if newest_state in UNDECIDED_STATES else None
+
+    async def _read_open_calls(self) -> list[EarlierCall]:
+        """Lists the tool calls that have no result, or whose tool an earlier run has left unfinished."""
+        journal = self._execution.journal
+        messages = self._earlier_messages()
+        ids_with_result = _ids_with_result(messages)
+        begun_ids = {tool.call_id for tool in journal.earlier_steps.tools}
+        call_by_id = _tool_calls_in(messages)
+        open_ids = [call_id for call_id in call_by_id if call_id in begun_ids or call_id not in ids_with_result]
+        if not open_ids:
+            return []
+        interrupts = await self.interrupts.read([*call_by_id])
+        return [
+            EarlierCall(
+                id=call_id,
+                name=call_by_id[call_id].function.get("name", ""),
+                arguments=call_by_id[call_id].function.get("arguments", ""),
+                interrupt_state=state_of_call(call_id, interrupts),
+                has_begun=call_id in begun_ids,
+                is_due=journal.has_decisions or call_by_id[call_id].is_in_last_reply,
+            )
+            for call_id in open_ids
+        ]
+
+    def _earlier_messages(self) -> list[JsonObject]:
+        return objects_in(self._execution.branch["messages"])
+
+
+def _ids_with_result(messages: list[JsonObject]) -> set[str | None]:
+    """Returns the ids of the tool calls that have a result. A stored denial does not count as one."""
+    return {message.get("toolCallId") for message in messages if not (message.get("metadata") or {}).get("denied")}
+
+
+def _tool_calls_in(messages: list[JsonObject]) -> dict[str, _CallInTranscript]:
+    """Returns all tool calls by their ids, those of the newest reply first."""
+    newest_first = [message for message in reversed(messages) if message.get("role") == "assistant"]
+    call_by_id = {}
+    for index, reply in enumerate(newest_first):
+        for call in objects_in(reply.get("toolCalls")):
+            call_by_id[call.get("id", "")] = _CallInTranscript(call.get("function") or {}, is_in_last_reply=index == 0)
+    return call_by_id

@@ -1,0 +1,99 @@
+"""Reads the interrupts that earlier runs have raised about tool calls, and tells which calls this run may execute.
+
+An interrupt is in one of these states:
+- "approved", "denied", "cancelled": this run has that decision. An *unclear* decision, whose payload says neither yes
+  nor no, counts as "approved". The tool then runs with a warning.
+- "pending", "expired": nobody has decided.
+- "closed": another run has resolved the interrupt.
+"""
+
+from typing import NamedTuple
+
+from ..._api_types import JsonObject
+from ..._approval_payload import denies, has_approved_value
+from ..._decisions import Decision, read_decisions
+from ..._steps._execution import Execution
+from ..._steps._scope import escape
+from ..._tool_call_ids import logged_id, without_suffix
+
+UNDECIDED_STATES = ("pending", "expired", "closed")
+"""The states in which this run has no decision."""
+_STATES_BY_PRIORITY = ("denied", "pending", "approved", "cancelled", "expired", "closed")
+"""If a call has several interrupts, the first of these states counts. A denial or a pending one beats an approval."""
+
+
+class CallInterrupt(NamedTuple):
+    """An interrupt of an earlier run."""
+
+    call_id: str | None
+    """None if the interrupt is about none of the given tool calls."""
+    state: str
+
+
+class ToolCallInterrupts:
+    """The interrupts of a run's thread. `read` fills the two sets."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution = execution
+        self.denied_call_ids: set[str] = set()
+        """The calls that this run's decisions deny. If an earlier run has begun such a tool, it must not run again."""
+        self.unclear_call_ids: set[str] = set()
+        """The calls with a decision that is neither an approval nor a denial."""
+
+    async def read(self, call_ids: list[str]) -> list[CallInterrupt]:
+        """Returns all interrupts, the newest first. `call_ids` must also have the newest tool call first."""
+        decisions, earlier_interrupts = await read_decisions(self._execution)
+        decision_by_interrupt_id = {decision.id: decision for decision in decisions}
+        interrupts = []
+        for entry in reversed(earlier_interrupts):
+            call_id = _call_named_by(entry["interrupt"], call_ids)
+            # If several interrupts have the same id, only the newest one gets the decision.
+            decision = decision_by_interrupt_id.pop(entry["interruptId"], None)
+            state = self._record_decision(call_id or "", decision) if decision else _state_without_decision(entry)
+            interrupts.append(CallInterrupt(call_id, state))
+        return interrupts
+
+    def _record_decision(self, call_id: str, decision: Decision) -> str:
+        """Adds the call to the set for its decision, and returns the state of its interrupt."""
+        if decision.is_cancel:
+            return "cancelled"
+        payload = decision.payload
+        if denies(payload):
+            self.denied_call_ids.add(call_id)
+            return "approved" if self._was_misread_as_approval(call_id, payload) else "denied"
+        if not decision.approves:
+            self.unclear_call_ids.add(call_id)
+        return "approved"
+
+    def _was_misread_as_approval(self, call_id: str, payload: object) -> bool:
+        """Returns whether an earlier host has begun the tool although the payload denies it.
+
+        Older versions of this package took only `False` and `{"approved": False}` as a denial. After `{"approved": 0}`,
+        they began the tool's step. This host must then call that step, too, or its replay would diverge.
+        """
+        if not has_begun_in_any_scope(self._execution, f"tool:{call_id}"):
+            return False
+        has_denial_step = has_begun_in_any_scope(self._execution, f"denial:{call_id}")
+        return not has_denial_step and not has_approved_value(payload, False)
+
+
+def state_of_call(call_id: str, interrupts: list[CallInterrupt]) -> str | None:
+    """Returns the state that counts for a tool call, which can have several interrupts, or none."""
+    states = {interrupt.state for interrupt in interrupts if interrupt.call_id == call_id}
+    return next((state for state in _STATES_BY_PRIORITY if state in states), None)
+
+
+def has_begun_in_any_scope(execution: Execution, step: str) -> bool:
+    """Returns whether a step with this name has begun, in the agent or inside another step."""
+    ending = f"/{escape(step)}#1"  # steps are numbered, and `#1` is the first one with this name in its scope
+    return any(f"/{full_name}".endswith(ending) for full_name in execution.journal.attempt_counts)
+
+
+def _call_named_by(interrupt: JsonObject, call_ids: list[str]) -> str | None:
+    """Returns the first of the ids that an interrupt can mean. The transcript adds a suffix to an id that is reused."""
+    named_id = logged_id(interrupt.get("toolCallId") or "")
+    return next((call_id for call_id in call_ids if named_id in (call_id, without_suffix(call_id))), None)
+
+
+def _state_without_decision(entry: JsonObject) -> str:
+    return str(entry["status"]) if entry["status"] in ("pending", "expired") else "closed"

@@ -1,0 +1,118 @@
+"""Copies a tool result from a request to a model into the conversation, once its tool call has been found.
+
+The model makes the call `c1` of the tool `weather`, which is not durable: it has no step that would store its result.
+The next request to the model says that `c1` has returned "rain". So this module appends a TOOL_CALL_RESULT with "rain",
+and warns that the tool would run again after a crash.
+"""
+
+from collections.abc import Iterable
+
+from ..._api_types import JsonObject
+from ..._errors import RunlogError
+from ..._events import result_event
+from ..._lease._append_sender import REJECTIONS
+from ..._steps._execution import Execution
+from ..._steps._scope import escape
+from ..._warnings import warn_once
+from .._providers._provider_json import objects_in
+from ._expected_tool_calls import durable_tool_names
+from ._tool_call_interrupt_states import UNDECIDED_STATES
+from ._tool_result_matching import TrackedCall
+from ._tool_results_in_requests import SentResult, content_of
+
+_PLACEHOLDER_TEXT = "It may have taken effect all the same: check before making it again."
+"""When a node builds a prompt, it fills each missing tool result with a placeholder that contains this sentence."""
+
+
+async def store_result(execution: Execution, call: TrackedCall, sent: SentResult) -> None:
+    """Marks the call as paired with its result, and stores that result if the conversation needs it from here."""
+    content = content_of(sent.result)
+    if _only_repeats_earlier_run(execution, call, sent, content):
+        return
+    call.is_paired = True
+    if call.is_silent:  # the conversation does not have the call either
+        return
+    if _has_undecided_interrupt(execution, call) or _step_will_store_result(execution, call):
+        return
+
+    # The key is stored with the copy, so `published_keys` has it on later hosts, too.
+    copy_key = f"result {call.id}"
+    has_result = execution.has_result_by_call_id.get(call.id)
+    if not has_result and not execution.held_run.is_read_only:  # `Client.check` replays runs without writing
+        execution.journal.published_keys.add(copy_key)
+        await _append(execution, result_event(call.id, content, _metadata_for(call, sent)), copy_key)
+    was_copied_by_any_host = copy_key in execution.journal.published_keys
+    if was_copied_by_any_host:
+        _warn_if_not_durable(execution, call)
+
+
+def _only_repeats_earlier_run(execution: Execution, call: TrackedCall, sent: SentResult, content: object) -> bool:
+    """Returns whether the result is no new one, but a placeholder or an old denial that the program got from runlog."""
+    if not call.earlier:  # this run has made the call
+        return False
+    call_ids = {call.id, sent.id or call.id}
+    earlier_messages = objects_in(execution.branch["messages"])
+    earlier_results = [message.get("content") for message in earlier_messages if message.get("toolCallId") in call_ids]
+    return _PLACEHOLDER_TEXT in str(content) or content in earlier_results
+
+
+def _has_undecided_interrupt(execution: Execution, call: TrackedCall) -> bool:
+    """Returns whether the call still waits for a person: its interrupt has no decision in this run, or is new."""
+    if call.earlier and call.earlier.interrupt_state in UNDECIDED_STATES:
+        return True
+    # `notes` has what the run will put into RUN_FINISHED, including the interrupts that it has raised.
+    interrupted_ids = (note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note)
+    return any(id and (id == call.id or call.has_id(id)) for id in interrupted_ids)
+
+
+def _step_will_store_result(execution: Execution, call: TrackedCall) -> bool:
+    """Returns whether the call's tool has an unfinished step. A step that was cancelled does not count."""
+    if execution.has_result_by_call_id.get(call.id):
+        return False
+    if call.earlier and call.earlier.has_begun:  # this run continues the step of the earlier run
+        return True
+    steps_open_on_this_host = execution.tasks_around_step.keys()
+    if _steps_of(call, steps_open_on_this_host):
+        return True
+    if call.id in execution.begun_calls:  # this host has begun the step, which has ended without a result
+        return False
+    # An earlier host can have begun the step, so that this host has yet to continue it.
+    recorded_steps = _steps_of(call, execution.journal.attempt_counts)
+    return any(full_name not in execution.journal.cancelled for full_name in recorded_steps)
+
+
+def _steps_of(call: TrackedCall, full_names: Iterable[str]) -> list[str]:
+    """Selects the steps that run the tool of a call, such as `plan#1/tool:c1#1`."""
+    marker = f"/tool:{escape(call.id)}#"
+    return [full_name for full_name in full_names if marker in f"/{full_name}"]
+
+
+def _metadata_for(call: TrackedCall, sent: SentResult) -> JsonObject | None:
+    if _is_denied(call):
+        return {"denied": True}
+    if sent.result.has_failed:
+        return {"failed": True}
+    return None
+
+
+async def _append(execution: Execution, event: JsonObject, copy_key: str) -> None:
+    """If the log rejects the event, the tool call stays as it is, and the model request still goes out."""
+    try:
+        await execution.commit([event], {"shown": copy_key})
+    except RunlogError as error:
+        if error.code not in REJECTIONS:
+            raise
+        if error.code == "too_large":
+            warn_once("the result of a tool is too large for the conversation, so its call has none")
+
+
+def _warn_if_not_durable(execution: Execution, call: TrackedCall) -> None:
+    """The call of a durable tool also gets a copied result if the program has declined to run it. That is fine."""
+    is_durable = call.name in durable_tool_names or call.id in execution.begun_calls
+    if not is_durable and not _is_denied(call):
+        advice = "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool"
+        warn_once("the tool %s is not durable. %s", call.name, advice, about=call.name)
+
+
+def _is_denied(call: TrackedCall) -> bool:
+    return bool(call.earlier and call.earlier.is_denied)
