@@ -28,7 +28,7 @@ import { currentScope, followAgent, isJob, runHandleOf } from "../runtime/async-
 import { beforeAgents, workingAgents } from "../runtime/running-agent-registry.js";
 import { plainJson } from "../value-codec.js";
 import { ApprovedCalls } from "./approved-call-checks.js";
-import { ApprovedCallLock } from "./approved-call-lock.js";
+import { ApprovedCallOutcomes } from "./approved-call-outcomes.js";
 import { completionChecks } from "./completion-checks.js";
 import { createParts } from "./execution-parts.js";
 import { PendingSteps } from "./pending-steps.js";
@@ -126,7 +126,7 @@ export class Steps {
     /** Tracks the tool calls that a person has approved for this run. */
     this.approved = new ApprovedCalls(nodes, heldRun, halt);
     /** Keeps the outcomes of the executed approved calls, so that a later loop of the run does not repeat them. */
-    this.executions = new ApprovedCallLock(this);
+    this.executions = new ApprovedCallOutcomes(this);
     this.#options = options;
     this.runId = heldRun.runId;
     /** The weak handle by which async contexts know the run. It remains after this object is garbage-collected. */

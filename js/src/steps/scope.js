@@ -369,7 +369,7 @@ export class Scope {
 
   /**
    * The outcomes of the approved tool calls that the run has executed.
-   * @returns {import("./approved-call-lock.js").ApprovedCallLock}
+   * @returns {import("./approved-call-outcomes.js").ApprovedCallOutcomes}
    */
   get executions() {
     return this.#steps.executions;

@@ -17,7 +17,7 @@ import { escaped } from "./step-names.js";
 const stepNamesOf = (id) => [`tool:${id}`, `execute:${id}`];
 
 /** The outcomes of the tool calls that a model has requested in an earlier run, and that this run has executed. */
-export class ApprovedCallLock {
+export class ApprovedCallOutcomes {
   #steps;
   /**
    * The outcomes that this host has seen, by tool call id.
