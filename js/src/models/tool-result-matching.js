@@ -1,21 +1,19 @@
-// Finds the tool call to which a tool result in a request to a model belongs. The id is not enough, because providers
-// repeat ids or give none, and libraries invent and drop them. So the name and the arguments count, too.
+// A model replies with the tool call weather({"city":"Rome"}), and gives it the id "c1". The provider's library runs
+// the tool, and sends "rain" for "c1" with its next request. This file finds the call to which such a result belongs.
 //
-// A "silent" model call is one that stays out of the conversation. So do its tool calls. "The library" is the
-// provider's SDK that sends the requests. A tool call can have two ids: `id` in the conversation, and `sentId`, which
-// the library knows. `sent` is a result in a request, and `sent.id` the id of the call that the result names.
+// The id is not enough, because providers repeat ids or give none, and libraries invent and drop them. So the name and
+// the arguments count, too.
 import { asSent } from "../conversation/tool-call-ids.js";
 import { nameAndArgsOf } from "./tool-results-in-requests.js";
 /** @import { SentResult } from "./tool-results-in-requests.js" */
 
 /**
  * @typedef {Object} TrackedCall a tool call whose result a request can have
- * @property {string} id in the conversation
- * @property {string} [sentId] the id that the library knows
+ * @property {string} id its id in the conversation
+ * @property {string} [sentId] its id in the library's requests, which can be another one
  * @property {string} name
  * @property {string} nameAndArgs as canonical JSON
- * @property {string} [replyId] the message id of the reply that has this call. It is missing if that reply is silent,
- *   and "" if it belongs to an earlier run
+ * @property {string} [replyId] the message id of the reply that has this call. See `isSilentCall`
  * @property {string} [resultsDigest] the hash of the tool results in the request whose reply has this call
  * @property {import("./earlier-tool-calls.js").EarlierCall} [earlier] set for a call of an earlier run
  * @property {boolean} [hasResult] whether its result is stored, by an earlier host or from a request
@@ -24,69 +22,57 @@ import { nameAndArgsOf } from "./tool-results-in-requests.js";
  *
  * @typedef {Object} Sender describes the request that carries a result
  * @property {string} [resultsDigest] the hash of its tool results
- * @property {boolean} isSilent
- *
- * @typedef {Object} Likeness compares a call to one result
- * @property {(call: TrackedCall) => boolean} hasSameId
- * @property {(call: TrackedCall) => boolean} hasSameArgs whether the name and the arguments are equal
+ * @property {boolean} isSilent whether it stays out of the conversation, as the request of a guardrail does
  */
 
 /**
- * Returns the call to which a result belongs. It returns undefined in three cases: no call fits, the call has got its
- * result already (`isPaired`), or it is ambiguous which call is meant.
+ * Reports whether a call is from the reply to a silent request. Such a reply is no message of the conversation.
+ * @param {TrackedCall} call
+ */
+export const isSilentCall = (call) => call.replyId === undefined;
+
+/**
+ * Returns the unpaired call to which a result belongs, or undefined if there is none or the choice is ambiguous.
  * @param {TrackedCall[]} calls
- * @param {SentResult} sent
+ * @param {SentResult} result
  * @param {string | undefined} loggedId the result's id, shortened as the log stores it
  * @param {Sender} sender
  */
-export function findCallOfResult(calls, sent, loggedId, sender) {
-  const nameAndArgs = sent.call && nameAndArgsOf(sent.call);
-  /** @type {Likeness} */
-  const likeness = {
-    hasSameId: (call) => hasId(call, sent.id, loggedId),
-    hasSameArgs: (call) => call.nameAndArgs === nameAndArgs,
-  };
-  // A result `isNewest` if no reply of the model follows it in the request.
-  return sent.isNewest
-    ? findCallOfNewResult(calls, sent, likeness, sender)
-    : findCallOfOldResult(calls, sent, likeness);
-}
+export function findCallOfResult(calls, result, loggedId, sender) {
+  // `result.call` is the request's own copy of the call, if it has one.
+  const nameAndArgs = result.call && nameAndArgsOf(result.call);
+  const hasSameArgs = (/** @type {TrackedCall} */ call) => call.nameAndArgs === nameAndArgs;
+  const hasSameId = (/** @type {TrackedCall} */ call) => hasId(call, result.id, loggedId);
 
-/**
- * A result from an older turn of the request must match exactly one call by its id.
- * @param {TrackedCall[]} calls
- * @param {SentResult} sent
- * @param {Likeness} likeness
- */
-function findCallOfOldResult(calls, sent, { hasSameId, hasSameArgs }) {
-  const matching = calls.filter((call) => hasSameId(call) && (sent.call === undefined || hasSameArgs(call)));
-  return matching.length === 1 && !matching[0].isPaired ? matching[0] : undefined;
-}
+  // A request repeats the results of older turns. Such a result counts only if exactly one call fits in every way.
+  if (!result.isNewest) {
+    const matching = calls.filter((call) => hasSameId(call) && (result.call === undefined || hasSameArgs(call)));
+    return matching.length === 1 && !matching[0].isPaired ? matching[0] : undefined;
+  }
 
-/**
- * A result from the newest turn can also match by name and arguments, if an id is missing.
- * @param {TrackedCall[]} calls
- * @param {SentResult} sent
- * @param {Likeness} likeness
- * @param {Sender} sender
- */
-function findCallOfNewResult(calls, sent, { hasSameId, hasSameArgs }, sender) {
-  const isIdMissing = (/** @type {TrackedCall} */ call) => !sent.id || !call.sentId;
+  // For a result of the newest turn, the name and the arguments can stand in for a missing id.
+  const isIdMissing = (/** @type {TrackedCall} */ call) => !result.id || !call.sentId;
   let candidates = calls.filter((call) => hasSameId(call) || (hasSameArgs(call) && isIdMissing(call)));
-  // Narrow the candidates, with the strongest sign first. `preferring` never removes the last candidate.
+  // Keep the best fits, with the strongest sign first.
   candidates = preferring(candidates, hasSameId);
   candidates = preferring(candidates, hasSameArgs);
   candidates = preferring(candidates, (call) => isSilentCall(call) === sender.isSilent);
-  candidates = candidates.filter((call) => !call.isPaired && !retriesRequestOf(call, sender));
-  // The library cannot have run the calls of a model step that this host has skipped.
-  candidates = preferring(candidates, (call) => call.isDelivered === true);
-  // Of equal calls in one reply, the first gets the result. Calls of different replies are ambiguous.
+  return chooseAmongEqualFits(candidates, sender);
+}
+
+/**
+ * Chooses among calls that fit a result equally well, as when a model has asked twice for the weather in Rome.
+ * @param {TrackedCall[]} calls
+ * @param {Sender} sender
+ */
+function chooseAmongEqualFits(calls, sender) {
+  const waiting = calls.filter((call) => !call.isPaired && !retriesRequestOf(call, sender));
+  // The library can have run only the calls that it has got.
+  const candidates = preferring(waiting, (call) => call.isDelivered === true);
+  // Within one reply, the first call gets the result. Calls of different replies are ambiguous.
   const [first] = candidates;
   return candidates.every(({ replyId }) => replyId === first.replyId) ? first : undefined;
 }
-
-/** @param {TrackedCall} call */
-export const isSilentCall = (call) => call.replyId === undefined;
 
 /**
  * @param {TrackedCall} call
@@ -96,7 +82,7 @@ export const isSilentCall = (call) => call.replyId === undefined;
 function hasId(call, sentId, loggedId) {
   if (sentId === undefined) return false;
   if (!call.earlier) return call.sentId === sentId;
-  // A call of an earlier run is known only by its id in the transcript, which can have a suffix that `asSent` removes.
+  // A call of an earlier run has only its id in the conversation, which can have a suffix that `asSent` removes.
   return [call.id, asSent(call.id)].includes(String(loggedId));
 }
 

@@ -1,16 +1,11 @@
-// A tool that is not durable has no step that stores its result. But the provider's library sends that result with its
-// next request to the model. So this file tracks the tool calls of a run, and pairs the results in each request with
-// them. That also serves a durable tool that could not tell which call it serves.
+// A tool that is not durable has no step that stores its result. The result still gets into the conversation:
 //
-// A call is *paired* once a request has had its result. It can have a result before that, from an earlier host. A
-// *silent* request, such as that of a guardrail, stays out of the conversation, and so do the tool calls of its reply.
+//   1. A model's reply has the tool call "c1". `expect` tracks that call.
+//   2. The provider's library runs the tool, and sends "rain" for "c1" with its next request to the model.
+//   3. `storeResults` *pairs* that result with the tracked call, and appends it unless an earlier host has done so.
 //
-// `steps.toolPlaces` has the id of each call whose durable tool has begun, with the scope in which it was called.
-//
-// A call has two ids: `id` in the conversation, and `sentId`, which the library knows. A `Sender` describes the request
-// that carries a result.
-//
-// tool-result-matching.js finds the call of one result, and tool-result-storing.js stores the result.
+// The same happens for a durable tool that could not tell which call it serves. A *silent* request, such as that of a
+// guardrail, stays out of the conversation. So do the tool calls of its reply.
 import { shortIdOf } from "../conversation/tool-call-ids.js";
 import { canonicalJson } from "../json.js";
 import { perObject } from "../platform/per-object-cache.js";
@@ -26,6 +21,9 @@ import { nameAndArgsOf } from "./tool-results-in-requests.js";
 /** @import { Sender, TrackedCall } from "./tool-result-matching.js" */
 /** @import { SentResult } from "./tool-results-in-requests.js" */
 
+/** The `replyId` of the calls of earlier runs. A missing one would make them silent. */
+const replyOfEarlierRun = "";
+
 /** Returns the pairing of a run. */
 export const pairingOf = perObject((/** @type {Steps} */ steps) => new ResultPairing(steps));
 
@@ -36,20 +34,19 @@ class ResultPairing {
    * @type {Map<string, TrackedCall>}
    */
   #calls = new Map();
-  /** The ids of the calls that earlier hosts have left without a result: a fixed copy of `callsWithoutResult`. */
-  #idsLeftOpen;
-  #tracksSkippedSteps = false;
+  #idsLeftWithoutResultByEarlierHosts;
+  #hasTrackedSkippedSteps = false;
 
   /** @param {Steps} steps that are ready */
   constructor(steps) {
     this.#steps = steps;
     /**
-     * The ids of the calls that lack a result now. This is the journal's own set, and changes as the run goes on. A new
-     * call must not get such an id, because the log would take both calls for the same one.
+     * The ids of the calls that lack a result now. A new call must not get such an id, because the log would take both
+     * calls for the same one.
      */
     this.callsWithoutResult = steps.unansweredCalls ?? new Set(); // an older copy of this package lacks that set
-    this.#idsLeftOpen = new Set(this.callsWithoutResult);
-    // Other code of the run gets the deduplication key of a call's result through this hook.
+    this.#idsLeftWithoutResultByEarlierHosts = new Set(this.callsWithoutResult);
+    // With this, `steps` can tell whether `storeResults` has stored the result of a call.
     steps.resultKeyOf = (id) => resultKeyOf(this.#newestWithId(id));
   }
 
@@ -64,13 +61,36 @@ class ResultPairing {
     for (const call of this.#callsIn(request, reply, isReplayed)) {
       const tracked = this.#track(call);
       tracked.resultsDigest = resultsDigest;
-      tracked.isDelivered = true; // the library has got the call on this host
+      tracked.isDelivered = true;
       if (isSilentCall(call)) continue;
       this.callsWithoutResult.add(call.id);
-      // A new call can reuse the id of a finished one. So forget the scope in which a durable tool ran for that id.
+      // `toolPlaces` has the ids for which a durable tool has begun. A new call can reuse the id of a finished one.
       const isNew = tracked === call;
       if (isNew) this.#steps.toolPlaces.delete(call.id);
     }
+  }
+
+  /**
+   * Stores those results of a request that the conversation lacks. It returns the ids of their calls.
+   * @param {Scope} scope
+   * @param {SentResult[]} results
+   * @param {Sender} sender describes that request
+   */
+  async storeResults(scope, results, sender) {
+    // Only after the replay is it clear which steps this host has skipped.
+    if (!this.#hasTrackedSkippedSteps && !scope.isReplaying) this.#trackCallsOfSkippedSteps();
+    await this.#trackCallsOfEarlierRuns();
+    const pairedIds = [];
+    for (const result of this.#possiblyNew(results)) {
+      // The log has a short id in place of one that is too long.
+      const loggedId = (await shortIdOf(result.id)) ?? result.id;
+      const call = findCallOfResult([...this.#calls.values()], result, loggedId, sender);
+      if (!call) continue;
+      // A silent request can have an invented result for a call of the conversation.
+      if (sender.isSilent && !isSilentCall(call)) continue;
+      if (await storeResult(this.#steps, call, result)) pairedIds.push(call.id);
+    }
+    return pairedIds;
   }
 
   /**
@@ -80,29 +100,6 @@ class ResultPairing {
   hasResultFromRequest(id) {
     const hasToolStep = this.#steps.toolPlaces.has(id);
     return !hasToolStep && this.#newestWithId(id)?.hasResult === true;
-  }
-
-  /**
-   * Stores those results of a request that the conversation lacks. It returns the ids of their calls.
-   * @param {Scope} scope
-   * @param {SentResult[]} results
-   * @param {Sender} sender
-   */
-  async storeResults(scope, results, sender) {
-    // Only after the replay is it clear which steps this host has skipped.
-    if (!this.#tracksSkippedSteps && !scope.isReplaying) this.#trackCallsOfSkippedSteps();
-    await this.#trackCallsOfEarlierRuns();
-    const pairedIds = [];
-    for (const sent of this.#possiblyNew(results)) {
-      // The log has a short id in place of one that is too long.
-      const loggedId = (await shortIdOf(sent.id)) ?? sent.id;
-      const call = findCallOfResult([...this.#calls.values()], sent, loggedId, sender);
-      if (!call) continue;
-      // A silent request can have an invented result for a call of the conversation.
-      if (sender.isSilent && !isSilentCall(call)) continue;
-      if (await storeResult(this.#steps, call, sent)) pairedIds.push(call.id);
-    }
-    return pairedIds;
   }
 
   /**
@@ -116,14 +113,13 @@ class ResultPairing {
   }
 
   /**
-   * Tracks the calls in the replies that earlier hosts have stored. This host does not get a reply from inside a
-   * finished step, because it skips that step's function. A later request can still have the results of its calls.
+   * Tracks the calls in the replies that earlier hosts have stored. If step 1 above was inside a finished step, this
+   * host skips it, and `expect` never sees the call. A later request can still have its result.
    */
   #trackCallsOfSkippedSteps() {
-    this.#tracksSkippedSteps = true;
-    // A reply that OpenAI computes in the background counts only when it has ended.
+    this.#hasTrackedSkippedSteps = true;
     const calls = earlierReplies(this.#steps)
-      .filter(({ background }) => !background || background.hasEnded)
+      .filter(isComplete)
       .flatMap((reply) => this.#callsIn({ format: formatNamed(reply.format) }, reply, true));
     const newestById = new Map(calls.filter((call) => !isSilentCall(call)).map((call) => [call.id, call]));
     for (const call of calls) {
@@ -143,9 +139,10 @@ class ResultPairing {
     if (calls.length === 0) return;
     const decisions = (await this.#steps.history()).resume ?? [];
     if (decisions.length === 0) return;
-    // An empty `replyId` stands for a reply of an earlier run. A missing one would make the call silent.
-    for (const earlier of calls)
-      this.#track({ id: earlier.id, name: earlier.name, nameAndArgs: nameAndArgsOf(earlier), replyId: "", earlier });
+    for (const earlier of calls) {
+      const { id, name } = earlier;
+      this.#track({ id, name, nameAndArgs: nameAndArgsOf(earlier), replyId: replyOfEarlierRun, earlier });
+    }
   }
 
   /**
@@ -163,7 +160,7 @@ class ResultPairing {
       nameAndArgs: nameAndArgsOf({ name, args }),
       replyId: reply.messageId,
       resultsDigest: reply.askedAt, // the stored name of that digest
-      hasResult: isReplayed && isInConversation && !this.#idsLeftOpen.has(id),
+      hasResult: isReplayed && isInConversation && !this.#idsLeftWithoutResultByEarlierHosts.has(id),
     }));
   }
 
@@ -186,3 +183,9 @@ class ResultPairing {
     return [...this.#calls.values()].findLast((call) => call.id === id && !isSilentCall(call));
   }
 }
+
+/**
+ * OpenAI can compute a reply in the background. Such a reply counts only when it has ended.
+ * @param {Reply} reply
+ */
+const isComplete = ({ background }) => !background || background.hasEnded;

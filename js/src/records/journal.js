@@ -1,13 +1,16 @@
-// The journal of a run is its step records and events. Before its first step, a host reads the journal, to continue
-// where the earlier hosts have stopped. This file fetches it, and sorts it into what the steps need.
+// Host A has finished the step "model", and dies in the middle of a text of the step "charge". Before host B begins its
+// first step, it reads the run's *journal*, with two kinds of requests:
 //
-// Two kinds of other runs count, too, and the node sends their records with the first page:
+//   1. The step records. They give `past`, from which B gets the result of "model".
+//   2. The other events. They give `toolCalls`, and show the unfinished text that B must withdraw.
+//
+// The first page of records also has those of two kinds of other runs:
 // - *retried runs*: the failed runs that this run retries. Their records are treated as those of an earlier host.
 // - *earlier runs*: runs that resumed the same interrupt, and did not finish. Their effects must not be repeated.
-import { epochsPerCycle } from "../lease/held-run.js";
 import { isTransient } from "../cluster/request-failures.js";
 import { hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
+import { FailuresWithoutProgress } from "./failures-without-progress.js";
 import { EarlierRunSteps } from "./steps-of-earlier-resumes.js";
 import { usageByModel } from "./terminal-event.js";
 import { eventsPath, isFirstResume, parseRow, recordsPath } from "./journal-requests.js";
@@ -29,27 +32,17 @@ export class Journal {
   #nodes;
   #heldRun;
   /**
-   * To save space, a record can refer to the events directly before it instead of repeating them. This map has such
-   * records, by the offsets of their events.
+   * To save space, a record can refer to the events directly before it instead of repeating them.
    * @type {Map<number, Finished>}
    */
-  #referring = new Map();
-  /**
-   * The number of the run's leases that `takeovers` does not count: all leases up to the one that has finished the
-   * last step, and one more for each time that a host has released the run since then.
-   */
-  #leasesWithoutTakeover = 1;
-  /** Whether nothing is left to fetch: the run's own records are read, and the earlier runs are known or not needed. */
-  #complete = false;
+  #recordsByReferredOffset = new Map();
+  /** Whether `past` and the other properties have the records of this run and of the retried runs. */
+  #hasOwnRecords = false;
+  /** Whether no records are left to fetch: those of the earlier runs are also known, or not needed. */
+  #hasAllRecords = false;
   /** Whether this host has seen the run's input, so that `resumes` is reliable. */
   #knowsInput;
-  /** How often the run was released because a serverless invocation ran out of time, since its last finished step. */
-  cutOffs = 0;
-  /**
-   * Whether the cluster's version supports step records. It is set by a successful read, or by a claim that has no
-   * records to read. So it also means that the run's own records are loaded. The earlier runs can still be missing.
-   */
-  clusterHasRecords = false;
+
   /** Whether this run or a retried run has a record about a step, or this run has one about a release. */
   hasRecords = false;
   /** When the first page of records came, as `performance.now` gives it. The duration of a replay counts from here. */
@@ -84,6 +77,7 @@ export class Journal {
   constructor(nodes, heldRun, resumes, isClaimOutdated) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
+    this.withoutProgress = new FailuresWithoutProgress(heldRun);
     /** Whether the run resumes an interrupt. */
     this.resumes = resumes;
     // A claimed run (`served`) gets its input from the cluster, and a new run from its caller. After any other
@@ -91,8 +85,8 @@ export class Journal {
     this.#knowsInput = heldRun.served || !heldRun.takenOver;
     // The claim is the node's response that gave this host the run. With `blank`, there were no records to read.
     if (!isClaimOutdated && heldRun.claim?.blank) {
-      this.clusterHasRecords = true;
-      this.#complete = true;
+      this.#hasOwnRecords = true;
+      this.#hasAllRecords = true;
     }
   }
 
@@ -101,10 +95,9 @@ export class Journal {
     return this.resumes || !this.#knowsInput;
   }
 
-  /** The number of takeovers in a row without a finished step. */
-  get takeovers() {
-    // `leases` is the number of leases that the run has had, including this host's.
-    return this.#heldRun.leases - this.#leasesWithoutTakeover;
+  /** Whether the cluster's version is known to support step records. */
+  get clusterHasRecords() {
+    return this.#hasOwnRecords;
   }
 
   /** @param {Usage[] | undefined} usage */
@@ -115,7 +108,7 @@ export class Journal {
   /** Reads only the step records. Unlike `read`, it does not wait if the cluster is too old to have any. */
   async peek() {
     try {
-      if (!this.#complete) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
+      if (!this.#hasAllRecords) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
     } catch (error) {
       if (!needsUpgrade(error)) throw error;
     }
@@ -127,12 +120,11 @@ export class Journal {
    * earlier runs that the conversation lacks.
    */
   async read() {
-    // One pass is enough, unless the node gives no usable list of the earlier runs.
-    for (let tries = 1; !this.#complete; tries++) {
+    for (let tries = 1; !this.#hasAllRecords; tries++) {
       await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
-      // The list of the earlier runs can be missing. It is not needed if no run has resumed these interrupts before.
-      this.#complete ||= await isFirstResume(this.#nodes, this.#heldRun);
-      if (this.#complete) break;
+      // The first run that resumes an interrupt has no earlier runs, and so needs no list of them.
+      this.#hasAllRecords ||= await isFirstResume(this.#nodes, this.#heldRun);
+      if (this.#hasAllRecords) break;
       // The list is needed, but a node with an older version does not send it. Try another node.
       this.#nodes.next();
       await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
@@ -158,28 +150,30 @@ export class Journal {
    */
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#heldRun;
-    // The node can join a start record and its outcome into one row. `onlyReads` marks a check that replays a run
-    // without its lease. That check must get the two apart, because it stops at `tail`, which can lie between them.
-    const joined = !test?.onlyReads;
+    // A read-only check stops at `tail`, which can lie between a start record and its outcome. So it needs them apart.
+    const mayJoinRecords = !test?.onlyReads;
     const pages = [];
     /** @type {any} */
     let page;
     do {
-      page = await this.#nodes.json(recordsPath(runId, page?.next, joined), { signal, repeat, patienceMs: Infinity });
+      page = await this.#nodes.json(recordsPath(runId, page?.next, mayJoinRecords), {
+        signal,
+        repeat,
+        patienceMs: Infinity,
+      });
       pages.push(page);
       if (pages.length === 1) this.firstPageAt = performance.now();
     } while (page.next < page.tail);
-    if (this.#complete) return; // another read was faster
+    if (this.#hasAllRecords) return; // another read was faster
 
-    const [{ earlier }] = pages;
-    // `read` can call this method several times. Only the first successful call adds the run's own records.
-    if (!this.clusterHasRecords) this.#addPages(pages);
-    this.earlier = new EarlierRunSteps(earlier ?? []);
-    this.clusterHasRecords = true;
-    // Both must hold:
-    // - The log is not empty (`tail > 0`), because the node finds the earlier runs by the decisions in RUN_STARTED.
-    // - The node has sent the list, which an older node does not, or the run resumes no interrupt and needs none.
-    this.#complete = tail > 0 && (earlier !== undefined || !this.resumes);
+    if (!this.#hasOwnRecords) this.#addPages(pages);
+    const [{ earlier: earlierRuns }] = pages;
+    this.earlier = new EarlierRunSteps(earlierRuns ?? []);
+    this.#hasOwnRecords = true;
+    // The node finds the earlier runs by the decisions in RUN_STARTED, so its list means nothing for an empty log.
+    const hasStarted = tail > 0;
+    const lacksEarlierRuns = this.resumes && earlierRuns === undefined;
+    this.#hasAllRecords = hasStarted && !lacksEarlierRuns;
   }
 
   /**
@@ -198,44 +192,32 @@ export class Journal {
     // A read-only check stops at `tail`, as it does for events. The run's real host goes on writing.
     if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
     const { record } = stored;
-    this.#addRunFacts(record);
+    this.addUsage(record.usage);
+    // A record with `told` is about the instructions of a model call, and one with `shown` is from `storeOnce`.
+    if (record.told && typeof record.instructions === "string") this.storedInstructions.add(record.digest);
+    if (record.shown) this.storedOnce.add(record.shown);
+    this.withoutProgress.add(stored);
+
     const isRelease = record.released === true;
-    if (isRelease) {
-      this.#leasesWithoutTakeover++;
-    } else {
+    if (!isRelease) {
       const isAboutStep = this.past.add(stored);
       if (!isAboutStep) return;
     }
     this.hasRecords = true;
-    if (typeof record.step === "string") this.#addOutcome(offset, stored);
+    const isOutcome = typeof record.step === "string";
+    if (!isOutcome) return;
+    this.#expectReferredEvents(offset, record);
+    this.withoutProgress.addOutcome(stored);
   }
 
   /**
-   * Adds what a record says about the whole run.
-   * @param {Json} record
+   * @param {number} offset of the outcome
+   * @param {Finished} outcome
    */
-  #addRunFacts({ usage, told: hasInstructions, instructions, digest, shown: storeOnceKey, cutOff }) {
-    this.addUsage(usage);
-    if (hasInstructions && typeof instructions === "string") this.storedInstructions.add(digest);
-    if (storeOnceKey) this.storedOnce.add(storeOnceKey);
-    if (cutOff === true) this.cutOffs++;
-  }
-
-  /**
-   * @param {number} offset
-   * @param {import("./step-record.js").Stored} outcome
-   */
-  #addOutcome(offset, { record, epoch }) {
+  #expectReferredEvents(offset, outcome) {
     // The outcome of a tool refers to one event, its TOOL_CALL_RESULT. Other outcomes give the number in `emitted`.
-    const referredEvents = record.result ? 1 : (record.emitted ?? 0);
-    for (let back = referredEvents; back > 0; back--) this.#referring.set(offset - back, record);
-    // An `interrupted` outcome only says that a step which must not repeat was cut off. That is no progress.
-    if (record.interrupted) return;
-    // The run has made progress, so the counts of takeovers and cut-offs start again.
-    // The epoch counts the run's leases, but the cluster can have added a multiple of `epochsPerCycle` to it.
-    const leaseNumber = epoch % epochsPerCycle;
-    this.#leasesWithoutTakeover = leaseNumber;
-    this.cutOffs = 0;
+    const count = outcome.result ? 1 : (outcome.emitted ?? 0);
+    for (let back = count; back > 0; back--) this.#recordsByReferredOffset.set(offset - back, outcome);
   }
 
   /** Reads the events of the run, and returns the withdrawals of the messages and calls that have no end. */
@@ -259,7 +241,7 @@ export class Journal {
    * @param {Json} event
    */
   #addEvent(offset, event) {
-    const record = this.#referring.get(offset);
+    const record = this.#recordsByReferredOffset.get(offset);
     if (record) attachEvents(record, [event]);
     if (event.type === "RUN_STARTED") {
       this.resumes = event.input?.resume?.length > 0;

@@ -1,27 +1,30 @@
 // After a takeover, a new host repeats the order in which the agent has called its steps and got their results, so that
-// a race keeps its winner. For example: call A, call B, result B, call C, result A, result C.
+// a race keeps its winner. This file reconstructs that order from the step records of one scope:
 //
-// This file reconstructs that order from the step records of one scope, which is the agent or the function of one step.
-// replay-order.js enforces it.
-import { withoutNumber } from "./same-name-warning.js";
+//   records   begin A, begin B, step B, begin C {seen: 0}, step A, step C
+//   entries   call A, call B, call C, result B, result A, result C
+//
+// The start record of C was stored late. Its `seen` says that the code had got no result when it called C.
 
 /**
  * @typedef {Object} Stored a step record of the scope. It has the step's name in `begin` if the step has started, and
  *   in `step` if it has a result. A start record can also have:
- *   - `seen`: the number of results that the code had got when it called the step
+ *   - `seen`: the number of results that the code had got when it called the step. By default, all so far
  *   - `ms`: how long the host had been in the scope then
  *   - `dropped`: the model calls that its host has left out, because their prompt had changed
  * @property {{ begin?: string, step?: string, seen?: number, ms?: number, dropped?: string[] }} record
  * @property {number} epoch
  * @property {number} time
+ *
  * @typedef {Object} Recorded a step that an earlier host has called
  * @property {string} name
  * @property {number} ms how long that host had been in the scope when it called the step
  * @property {boolean} hasResult
- * @property {boolean} called this host has called it. replay-order.js sets this
- * @property {boolean} passed the replay has handed its result over. replay-order.js sets this
- * @property {boolean} optional this host need not call it, because it may come from a callback of a streaming step
- * @property {number} at the index of its call among the entries
+ * @property {number} callIndex the index of its call among the entries
+ * @property {boolean} isCalled whether this host has called it. The replay sets this flag and the next two
+ * @property {boolean} isHandedOver whether the replay has passed its result
+ * @property {boolean} mayBeFromCallback whether a callback of a streaming step may have called it
+ *
  * @typedef {Object} Entry the call or the result of a step
  * @property {boolean} isCall
  * @property {Recorded} step
@@ -55,8 +58,6 @@ export function recordedOrderOf(records, prefix) {
     if (!step) {
       step = newStep(name, record, time, hostStarts.get(epoch));
       steps.set(name, step);
-      // `record.seen` is lower than `results` if the record was stored late. Without that field, the code had got all
-      // results so far. A dropped call sorts last.
       const seen = onceDropped.has(name) ? afterAllResults : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });
@@ -66,10 +67,10 @@ export function recordedOrderOf(records, prefix) {
     entries.push({ isCall: false, step, seen: results++ });
   }
 
-  // A start record can be stored after results that came later than its call. Move such calls back to their position.
+  // Move calls such as C to their position.
   if (!isSorted) entries.sort(bySeenWithCallsFirst);
   entries.forEach(({ isCall, step }, index) => {
-    if (isCall) step.at = index;
+    if (isCall) step.callIndex = index;
   });
   return { entries, steps };
 }
@@ -84,12 +85,12 @@ export function recordedOrderOf(records, prefix) {
 function newStep(name, record, time, hostStart) {
   // A host stores `record.ms` only if the times of its records would miss a long replay. So the larger value counts.
   const ms = Math.max(record.ms ?? 0, time - (hostStart ?? time));
-  return { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 };
+  return { name, ms, hasResult: false, callIndex: 0, isCalled: false, isHandedOver: false, mayBeFromCallback: false };
 }
 
 /**
  * Returns the model calls that some host has dropped, because their prompt had changed. Such a call has lost its
- * position: a later host can have made it at any time.
+ * position: a later host can have made it at any time. So it sorts last.
  * @param {Stored[]} records
  * @param {string} prefix
  * @returns {Set<string>}
@@ -101,27 +102,3 @@ function droppedCallsIn(records, prefix) {
 
 /** @type {(a: Entry, b: Entry) => number} */
 const bySeenWithCallsFirst = (a, b) => a.seen - b.seen || Number(b.isCall) - Number(a.isCall);
-
-/**
- * Marks the steps that the callbacks of a streaming step may have called as optional. A stored result does not stream,
- * so those callbacks do not run on this host.
- *
- * These are the steps that were called while the streaming step was open. A slow callback can lag behind the stream, so
- * later steps with the same names count, too, until the next streaming step with the same name.
- * @param {Entry[]} entries
- * @param {Recorded} streaming
- */
-export function makeCallbackStepsOptional(entries, streaming) {
-  const callbackNames = new Set();
-  let hasStreamEnded = false;
-  for (let index = streaming.at + 1; index < entries.length; index++) {
-    const { isCall, step } = entries[index];
-    // The loop begins after the call of the streaming step, so its only further entry is its result.
-    hasStreamEnded ||= step === streaming;
-    if (!isCall) continue;
-    const name = withoutNumber(step.name); // "save#2" gives "save"
-    if (hasStreamEnded && name === withoutNumber(streaming.name)) return;
-    if (!hasStreamEnded) callbackNames.add(name);
-    if (callbackNames.has(name)) step.optional = true;
-  }
-}

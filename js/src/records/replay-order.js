@@ -1,76 +1,41 @@
-// After a takeover, a new host calls the agent again, and finished steps return their stored results. If all of them
-// returned at once, parallel branches would interleave differently, and a race could get another winner. So the host
-// repeats the recorded order of calls and results, for example: call A, call B, result B, call C, result A, result C.
+// On the first host, the agent has raced two steps, and the second has won: call A, call B, result B, result A. After a
+// takeover, both results are stored. If both returned at once, A would win. So the new host *hands over* the results,
+// that is, resolves the promises of the steps, in the recorded order.
 //
-// This file keeps that order for one scope, which is the agent or the function of one step. It walks through the
-// entries. At a call, it waits until the code has made that call, and fails the run if that takes too long. At a
-// result, it *hands over* the result: it resolves the step's promise, in a separate turn of the event loop.
+// This file keeps that order for one scope, which is the agent or the function of one step. Its callers use:
 //
-// The step machinery calls `call` when the code calls a step. For the result, it calls `stored` if an earlier host has
-// stored it, or `live` if this host has just done so.
-//
-// Two different things are called optional. An *optional step* is in the recorded order, but the replay does not wait
-// for its call (see `#isOptional`). An *optional result* comes from a failed run, outside that order (see `stored`).
-import { afterTurn, quickTurns } from "../platform/timers.js";
+//   a finished step   `call`, then `stored`
+//   a new step        `call`, then `replayed` before it runs, then `live` when its result is in the log
+import { afterTurn } from "../platform/timers.js";
 import { RecordedModelCalls, isModelCall } from "./dropped-model-calls.js";
 import { MissingCallTimer } from "./missing-call-timer.js";
-import { makeCallbackStepsOptional, recordedOrderOf } from "./recorded-order.js";
+import { recordedOrderOf } from "./recorded-order.js";
 import { OptionalResults } from "./optional-result-order.js";
+import { ReplayCursor } from "./replay-cursor.js";
 import { SameNameOrder } from "./same-name-warning.js";
-/** @import { Entry, Recorded, Stored } from "./recorded-order.js" */
+import { markCallbackSteps } from "./stream-callback-steps.js";
+/** @import { Recorded, Stored } from "./recorded-order.js" */
 
-/**
- * `quickTurns` makes a long replay faster, by scheduling a batch of turns of the event loop in advance. Only a replay
- * with more entries than this uses it. A shorter one would leave most of the batch unused.
- */
-const manyEntries = 32;
+/** A later host can ignore a replay that was shorter than this. See `#msToStore`. */
+const longReplayMs = 1000;
 
-/**
- * Hands the results of one scope to its code, in the recorded order. New steps wait until the stored results are used.
- */
 export class ReplayOrder {
   #scope;
-  #halt;
   #entered;
-  #mayOmit;
-  #onReplayed;
-
-  // What the earlier hosts have done.
-  /** The calls and the results in their recorded order. A step with a result has two entries. */
+  /** The calls and the results of the earlier hosts, in their order. */
   #entries;
-  /** The steps to which the entries point. The replay marks each as `called`, and as `passed` at its result. */
   #stepsByName;
-
-  // How far the replay has come.
-  #replaying;
-  /** The index of the first entry that the replay has not passed. */
-  #position = 0;
-  /** Whether the result at `#position` waits for its turn of the event loop. */
-  #isResultScheduled = false;
-  #missingCallTimer;
-  /**
-   * Set when the first step waits for the replay.
-   * @type {(() => void) | undefined}
-   */
-  #endReplay;
-
-  // The steps of this host.
+  /** Hands over the stored results. */
+  #cursor;
   /** The number of calls that wait for their result. */
   #openCalls = 0;
-  /** The number of results that were handed over. */
-  #seen = 0;
+  /** The number of new results that were handed over. */
+  #liveResults = 0;
   /**
-   * The callbacks that wait for the stored result of a step. Those under a symbol wait for the end of the replay.
-   * @type {Map<Recorded | symbol, () => void>}
-   */
-  #waiting = new Map();
-  /**
-   * Resolves when the newest result was handed over.
+   * Resolves when the newest result was handed over. During the replay, it stands for all stored results.
    * @type {Promise<void> | undefined}
    */
   #lastHandOver;
-  /** @type {(() => void) | undefined} */
-  #quickTurn;
   /** @type {OptionalResults | undefined} */
   #optionalResults;
 
@@ -94,12 +59,15 @@ export class ReplayOrder {
     this.replies = new RecordedModelCalls(scope.prefix, records, this.#stepsByName);
     /** Detects steps with one name that this host calls in another order. */
     this.earlyCalls = new SameNameOrder(this.#stepsByName, onReordered);
-    this.#replaying = this.#entries.length > 0;
-    this.#halt = halt;
     this.#entered = entered;
-    this.#mayOmit = mayOmit;
-    this.#missingCallTimer = new MissingCallTimer(halt, test, () => this.#adviceOnMissingCall());
-    this.#onReplayed = onReplayed;
+    this.#cursor = new ReplayCursor(entries, {
+      scope,
+      halted: halt.signal,
+      missingCallTimer: new MissingCallTimer(halt, test, () => this.#adviceOnMissingCall()),
+      isRequired: (step) => !step.mayBeFromCallback && !this.replies.isDropped(step.name) && !mayOmit(step.name),
+      openCalls: () => this.#openCalls,
+      onReplayed,
+    });
   }
 
   /**
@@ -112,16 +80,22 @@ export class ReplayOrder {
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
   call(name, streams) {
-    const isAlone = this.#openCalls === 0 && !this.#replaying;
+    const isReplaying = !this.#cursor.hasEnded;
+    const isAlone = this.#openCalls === 0 && !isReplaying;
     this.#openCalls++;
-    const step = this.#replaying ? this.#stepsByName.get(name) : undefined;
+    const recorded = isReplaying ? this.#stepsByName.get(name) : undefined;
     const dropped = this.replies.call(name);
-    this.earlyCalls.call(name, step !== undefined && this.#isEarly(step));
-    if (!step) return { seen: isAlone ? undefined : this.#seen, ms: this.#msToStore(), dropped };
-    step.called = true;
-    if (streams) makeCallbackStepsOptional(this.#entries, step);
-    this.#advance();
+    this.earlyCalls.call(name, recorded !== undefined && this.#isEarly(recorded));
+    if (!recorded) return { seen: isAlone ? undefined : this.#seen, ms: this.#msToStore(), dropped };
+    recorded.isCalled = true;
+    if (streams) markCallbackSteps(this.#entries, recorded);
+    this.#cursor.advance();
     return {}; // an earlier host has stored these fields
+  }
+
+  /** The number of results that the code has got. */
+  get #seen() {
+    return this.#cursor.passedResults + this.#liveResults;
   }
 
   /**
@@ -129,50 +103,16 @@ export class ReplayOrder {
    * @param {Recorded} step
    */
   #isEarly(step) {
-    return !step.optional && this.#seen < this.#entries[step.at].seen;
+    return !step.mayBeFromCallback && this.#seen < this.#entries[step.callIndex].seen;
   }
 
   /**
    * Returns the field `ms` of a start record, if it is needed. Without it, a later host counts from this host's first
-   * record. That misses the time of this host's replay, which matters only from one second on.
+   * record. That misses the time of this host's replay.
    */
   #msToStore() {
     const ms = Math.round(performance.now() - this.#entered);
-    return this.#entries.length > 0 && ms >= 1000 ? ms : undefined;
-  }
-
-  /** Whether this host has not yet repeated all that the earlier hosts have done. */
-  get isBehind() {
-    return this.#firstUnrepeated !== undefined;
-  }
-
-  /** Whether no further stored result is handed over before this host has made a recorded call. */
-  get isCallDue() {
-    return this.#firstUnrepeated?.isCall === true;
-  }
-
-  /** The first entry that this host has not repeated. */
-  get #firstUnrepeated() {
-    if (!this.#replaying) return undefined;
-    return this.#findRequired(({ isCall, step }) => (isCall ? !step.called : !step.passed));
-  }
-
-  /** The first recorded step that this host must call, and has not called. */
-  get missing() {
-    return this.#findRequired(({ step }) => !step.called)?.step.name;
-  }
-
-  /** Resolves when the results so far were handed over. */
-  get handedOver() {
-    return this.#lastHandOver;
-  }
-
-  /**
-   * Reports whether the recorded order has the call of a step.
-   * @param {string} name
-   */
-  hasCall(name) {
-    return this.#stepsByName.has(name);
+    return this.#entries.length > 0 && ms >= longReplayMs ? ms : undefined;
   }
 
   /**
@@ -191,8 +131,9 @@ export class ReplayOrder {
       this.#openCalls--;
       handOver();
     };
-    if (step?.hasResult && !step.passed && this.#replaying) {
-      this.#wait(step, deliver);
+    if (step?.hasResult && !step.isHandedOver && !this.#cursor.hasEnded) {
+      this.#lastHandOver ??= this.#cursor.start();
+      this.#cursor.onResult(step, deliver);
     } else if (optionalPosition === undefined) {
       afterTurn(deliver);
     } else {
@@ -203,7 +144,12 @@ export class ReplayOrder {
 
   /** Resolves when this host has made all recorded calls, and has got all stored results. */
   async replayed() {
-    if (this.#replaying) await new Promise((resolve) => this.#wait(Symbol(), () => resolve(undefined)));
+    if (!this.#cursor.hasEnded) {
+      await new Promise((resolve) => {
+        this.#lastHandOver ??= this.#cursor.start();
+        this.#cursor.onEnd(() => resolve(undefined));
+      });
+    }
     this.#scope.throwIfStopped();
   }
 
@@ -215,7 +161,7 @@ export class ReplayOrder {
     const before = this.#lastHandOver ?? Promise.resolve();
     this.#lastHandOver = new Promise((resolve) => {
       const handOver = () => {
-        this.#seen++;
+        this.#liveResults++;
         this.#openCalls--;
         resolve();
       };
@@ -224,115 +170,47 @@ export class ReplayOrder {
     return this.#lastHandOver;
   }
 
-  /**
-   * Returns the first wanted entry that lies ahead, and is not optional.
-   * @param {(entry: Entry) => boolean} isWanted
-   */
-  #findRequired(isWanted) {
-    for (let at = this.#position; at < this.#entries.length; at++) {
-      const entry = this.#entries[at];
-      if (isWanted(entry) && !this.#isOptional(entry.step)) return entry;
-    }
-    return undefined;
+  /** Whether this host has not yet repeated all that the earlier hosts have done. */
+  get isBehind() {
+    return this.#firstUnrepeated !== undefined;
+  }
+
+  /** Whether no further stored result is handed over before this host has made a recorded call. */
+  get isCallDue() {
+    return this.#firstUnrepeated?.isCall === true;
+  }
+
+  /** The first entry that this host has not repeated. */
+  get #firstUnrepeated() {
+    if (this.#cursor.hasEnded) return undefined;
+    return this.#cursor.findRequired(({ isCall, step }) => (isCall ? !step.isCalled : !step.isHandedOver));
+  }
+
+  /** The first recorded step that this host must call, and has not called. */
+  get missing() {
+    return this.#cursor.findRequired(({ step }) => !step.isCalled)?.step.name;
+  }
+
+  /** Resolves when the results so far were handed over. */
+  get handedOver() {
+    return this.#lastHandOver;
   }
 
   /**
-   * Reports whether the replay goes on without the call of a step. One reason is enough: a callback of a stream may
-   * have called it (`step.optional`), it is a model call whose prompt has changed, or `mayOmit` allows it.
-   * @param {Recorded} step
+   * Reports whether the recorded order has the call of a step.
+   * @param {string} name
    */
-  #isOptional(step) {
-    return step.optional || this.replies.isDropped(step.name) || this.#mayOmit(step.name);
+  hasCall(name) {
+    return this.#stepsByName.has(name);
   }
-
-  /**
-   * Registers a callback in `#waiting`, and starts the replay if this is the first one.
-   * @param {Recorded | symbol} what
-   * @param {() => void} deliver
-   */
-  #wait(what, deliver) {
-    this.#waiting.set(what, deliver);
-    this.#lastHandOver ??= this.#beginReplay();
-    this.#advance();
-  }
-
-  /**
-   * Starts the replay, and sets `#endReplay`.
-   * @returns {Promise<void>} resolves when the replay ends
-   */
-  #beginReplay() {
-    const signals = [this.#halt.signal, this.#scope.signal];
-    const advance = () => queueMicrotask(() => this.#advance());
-    for (const signal of signals) signal.addEventListener("abort", advance);
-    return new Promise((resolve) => {
-      this.#endReplay = () => {
-        for (const signal of signals) signal.removeEventListener("abort", advance);
-        this.#replaying = false;
-        this.#missingCallTimer.stop();
-        if (!this.#scope.isStopped) this.#onReplayed?.();
-        for (const deliver of this.#waiting.values()) deliver();
-        this.#waiting.clear();
-        resolve();
-      };
-    });
-  }
-
-  /** Moves past the calls that this host has made. It stops at a missing call, or schedules the next result. */
-  #advance() {
-    if (!this.#replaying || !this.#endReplay || this.#isResultScheduled) return;
-    if (this.#scope.isStopped) return this.#endReplay();
-    for (; this.#position < this.#entries.length; this.#position++) {
-      const { isCall, step } = this.#entries[this.#position];
-      if (!isCall) return this.#scheduleResult(step);
-      if (!step.called && !this.#isOptional(step)) return this.#waitForCall(step);
-      this.#missingCallTimer.stop();
-    }
-    this.#endReplay();
-  }
-
-  /**
-   * Limits the time for a call, but only while some step waits for the replay. Otherwise the agent is just busy with
-   * its own code.
-   * @param {Recorded} step
-   */
-  #waitForCall(step) {
-    if (this.#waiting.size > 0) this.#missingCallTimer.start(step);
-  }
-
-  /**
-   * Hands over the result of a step in a later turn of the event loop.
-   * @param {Recorded} step
-   */
-  #scheduleResult(step) {
-    this.#isResultScheduled = true;
-    const isOnlyOpenStep = this.#openCalls === 1 && step.called && step.at === this.#position - 1;
-    if (!isOnlyOpenStep || this.#entries.length <= manyEntries) return afterTurn(this.#handOver);
-    // The only open step cannot race with another one, so a cheaper kind of turn is enough.
-    this.#quickTurn ??= quickTurns(this.#handOver);
-    return this.#quickTurn();
-  }
-
-  /** Hands over the result at `#position`, and continues the replay. */
-  #handOver = () => {
-    if (!this.#scope.isStopped) {
-      const { step } = this.#entries[this.#position++];
-      const deliver = this.#waiting.get(step);
-      this.#seen++;
-      step.passed = true;
-      this.#waiting.delete(step);
-      deliver?.();
-    }
-    this.#isResultScheduled = false;
-    this.#advance();
-  };
 
   /** Returns the advice for the error about a recorded call that this host does not make. */
   #adviceOnMissingCall() {
-    const lacksRequest = this.#findRequired(({ step }) => !step.called && isModelCall(step.name));
+    const lacksRequest = this.#cursor.findRequired(({ step }) => !step.isCalled && isModelCall(step.name));
     // The prompt has changed if a recorded model call is missing, and this host has sent another request instead.
     if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
-    // Only the scope of a step's function has an `outer`, which is that step.
-    const why = this.#scope.outer ? "a later step may have used the old reply" : "the request is not inside a step";
+    const isInsideStep = Boolean(this.#scope.outer);
+    const why = isInsideStep ? "a later step may have used the old reply" : "the request is not inside a step";
     return `The prompt has changed, and ${why}. Keep the old prompt for open runs with run.changed.`;
   }
 }

@@ -1,26 +1,26 @@
-// Steps with the same name are numbered in the order of their calls: `fetch#1`, `fetch#2`. If a new host calls them in
-// another order, for example after a deploy, they get each other's stored results. The host cannot prevent that, but
-// this file detects a sign of it, so that the host can warn.
+// Steps with the same name are numbered in the order of their calls. So their order matters:
+//
+//   first host       result login#1, call fetch#1 for Ann, call fetch#2 for Bob
+//   after a deploy   call fetch#1 for Bob, result login#1, call fetch#2 for Ann
+//
+// Bob now gets Ann's stored result. The host cannot prevent that, but it can see a sign of it, and warn: fetch#1 is
+// *early*, because it comes before a result that it followed on the first host, and its name is used more than once.
 import { isModelCall } from "./dropped-model-calls.js";
 
-/** @param {string} name */
+/** @param {string} name such as "fetch#2", which gives "fetch" */
 export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 
-/**
- * Detects a step that is called early, and whose name is used more than once. A call is early if it comes before a
- * result that it followed on an earlier host. Such a call may come from another branch of the code than it did then.
- */
+/** Detects the first early step whose name is used more than once. */
 export class SameNameOrder {
   #recorded;
   #onReordered;
   /**
-   * The last early step, by its name without the number. It is kept because the name may repeat only later: if
-   * `fetch#1` is early and has no recorded `fetch#2`, it is reported when this host calls `fetch#2`.
+   * The last early step of each name. If the records lack fetch#2, an early fetch#1 waits here for a call of fetch#2.
    * @type {Map<string, string>}
    */
-  #early = new Map();
+  #earlyByName = new Map();
   /**
-   * The first early step whose name repeats.
+   * The detected step.
    * @type {string | undefined}
    */
   reordered;
@@ -40,12 +40,14 @@ export class SameNameOrder {
    * @param {boolean} isEarly
    */
   call(step, isEarly) {
-    if (this.reordered || (!isEarly && this.#early.size === 0)) return;
+    if (this.reordered) return;
+    if (!isEarly && this.#earlyByName.size === 0) return;
     const name = withoutNumber(step);
     // Model calls with one name have the same request, so their order does not matter.
-    if (isEarly && !isModelCall(step)) this.#early.set(name, step);
+    if (isEarly && !isModelCall(step)) this.#earlyByName.set(name, step);
     const nameRepeats = step !== `${name}#1` || this.#recorded.has(`${name}#2`);
-    if (nameRepeats) this.reordered = this.#early.get(name);
+    if (!nameRepeats) return;
+    this.reordered = this.#earlyByName.get(name);
     if (this.reordered) this.#onReordered?.(this.reordered);
   }
 }

@@ -1,29 +1,16 @@
-// An index of the step records of a run. A new host asks it how often each step has begun, and how it has ended.
+// An index of the step records of a run. Take these records:
 //
-// A record has the name of its step in one of the fields `begin`, `retry`, `step` and `cancelled` (step-record.js).
-// Steps can be nested, as in `order#1/charge#2`. The steps directly inside one step form a scope, whose prefix is
-// `order#1/`. Within each scope, a new host repeats the recorded order of calls and results.
+//   { begin: "order#1" }, { begin: "order#1/charge#1" }, { step: "order#1/charge#1", value: 12 }
 //
-// The retry of a failed run inherits that run's records, marked as `retried`. Those of steps that began after the
-// failure are also *optional*: the agent need not call these steps again, so they have no position in the order.
-import { unstoredCode } from "../steps/errors.js";
+// A new host asks about single steps: "order#1" has one attempt and is cut off, and "order#1/charge#1" has a result.
+// It also asks for the records of a scope, to repeat their order. The scope "order#1/" has the last two.
 import { attachEvents, nameIn, prefixOf, splitJoined } from "./step-record.js";
+import { StepState } from "./step-state.js";
 /** @import { Clock } from "../types.js" */
-/** @import { Finished, Stored } from "./step-record.js" */
+/** @import { Stored } from "./step-record.js" */
 /** @import { EarlierStep } from "./steps-of-earlier-resumes.js" */
 
-/**
- * @typedef {Object} StepState what the records say about one step
- * @property {number} attempts
- * @property {number} failures the number of its `retry` records
- * @property {boolean} isCutOff its last attempt has no end
- * @property {boolean} wasCalled it has a record that is not optional
- * @property {{ until?: number, clock?: import("../lease/clock.js").Stamp } | undefined} last its last record. It can
- *   say when a wait ends, or the next attempt begins
- * @property {Finished | undefined} finished
- */
-
-/** The epoch of the records of a run that has resumed the same interrupt before. */
+/** Marks the records that `continuing` takes from an earlier run. No host has this epoch. */
 const earlierRunEpoch = 0;
 
 /** What earlier hosts have recorded about the steps of a run. */
@@ -36,12 +23,12 @@ export class StepHistory {
    */
   #cancelled = new Set();
   /**
-   * The records, by the prefix of their scope.
+   * The start records and the outcomes, by the prefix of their scope.
    * @type {Map<string, Stored[]>}
    */
-  #scopes = new Map();
+  #recordsByScope = new Map();
   /**
-   * All records. Those of runs that resumed the same interrupt before have the epoch 0, and those of retried runs -1.
+   * All records, in the order of `add`.
    * @type {Stored[]}
    */
   #all = [];
@@ -55,45 +42,36 @@ export class StepHistory {
     const name = nameIn(record);
     if (typeof name !== "string") return false;
     this.#all.push(stored);
-    if (record.cancelled === name) this.#cancelled.add(name);
-    else if (record.retry === name) this.#addRetry(name, record);
-    else this.#addStartOrOutcome(name, stored);
-    return true;
-  }
-
-  /**
-   * @param {string} name
-   * @param {any} record
-   */
-  #addRetry(name, record) {
+    if (record.cancelled === name) {
+      this.#cancelled.add(name);
+      return true;
+    }
     const step = this.#stateOf(name);
-    step.last = record;
-    step.isCutOff = false;
-    // A `retry` record of a retried run does not count, so that the step gets all its attempts again.
-    if (!record.retried) step.failures++;
-    this.#resetInside(name);
+    if (record.retry === name) {
+      step.addRetry(stored);
+      this.#resetInside(name);
+      return true;
+    }
+    if (record.step === name) step.addOutcome(stored);
+    else step.addStart(stored);
+    // A run that continues a failed one need not call the steps that began after the failure, such as a refund. Their
+    // records are `optional`, and get no position in the order.
+    if (!stored.optional) {
+      step.wasCalled = true;
+      this.#addToScope(name, stored);
+    }
+    return true;
   }
 
   /**
    * @param {string} name
    * @param {Stored} stored
    */
-  #addStartOrOutcome(name, stored) {
-    const { record, joined, optional } = stored;
-    const isStart = record.step !== name;
-    const step = this.#stateOf(name);
-    step.last = record;
-    step.isCutOff = isStart; // until a later record ends the attempt
-    // The node can join an outcome with the start record directly before it. That outcome also counts as a start.
-    if (isStart || joined) step.attempts++;
-    if (!isStart) step.finished = record;
-    if (optional) return;
-
-    step.wasCalled = true;
+  #addToScope(name, stored) {
     const prefix = prefixOf(name);
-    const recordsOfScope = this.#scopes.get(prefix);
+    const recordsOfScope = this.#recordsByScope.get(prefix);
     if (recordsOfScope) recordsOfScope.push(stored);
-    else this.#scopes.set(prefix, [stored]);
+    else this.#recordsByScope.set(prefix, [stored]);
   }
 
   /**
@@ -103,7 +81,7 @@ export class StepHistory {
   #stateOf(name) {
     let step = this.#steps.get(name);
     if (!step) {
-      step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined };
+      step = new StepState();
       this.#steps.set(name, step);
     }
     return step;
@@ -116,14 +94,11 @@ export class StepHistory {
    */
   #resetInside(name) {
     const prefix = `${name}/`;
-    if (!this.#scopes.has(prefix)) return;
-    deleteWithPrefix(this.#scopes, prefix);
+    if (!this.#recordsByScope.has(prefix)) return;
+    deleteWithPrefix(this.#recordsByScope, prefix);
     deleteWithPrefix(this.#cancelled, prefix);
     for (const [innerName, step] of this.#steps) {
-      if (!innerName.startsWith(prefix)) continue;
-      step.failures = 0;
-      step.last = undefined;
-      if (isRetriedWithOuterStep(innerName, step)) step.finished = undefined;
+      if (innerName.startsWith(prefix)) step.resetForOuterRetry(innerName);
     }
   }
 
@@ -173,7 +148,10 @@ export class StepHistory {
     return this.#steps.get(name)?.wasCalled ?? false;
   }
 
-  /** @param {string} name */
+  /**
+   * Returns the outcome of a step.
+   * @param {string} name
+   */
   recordOf(name) {
     return this.#steps.get(name)?.finished;
   }
@@ -188,10 +166,10 @@ export class StepHistory {
    * @param {string} prefix
    */
   recordsIn(prefix) {
-    const records = this.#scopes.get(prefix) ?? [];
-    return this.#cancelled.size === 0
-      ? records
-      : records.flatMap(splitJoined).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
+    const records = this.#recordsByScope.get(prefix) ?? [];
+    if (this.#cancelled.size === 0) return records;
+    // A joined record is split, so that the call of a cancelled step stays.
+    return records.flatMap(splitJoined).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
   }
 
   /**
@@ -221,18 +199,6 @@ export class StepHistory {
     for (const stored of [...ofEarlierRuns, ...newer.#all]) history.add(stored);
     return history;
   }
-}
-
-/**
- * Reports whether a step has failed, and runs again in the next attempt of the step around it. Two kinds of error stay:
- * that of a tool, which the conversation has as the result of the tool call, and that of a step that has had its effect
- * but could not store its result.
- * @param {string} name
- * @param {StepState} step
- */
-function isRetriedWithOuterStep(name, { finished }) {
-  const isTool = name.startsWith("tool:", prefixOf(name).length);
-  return typeof finished?.error === "string" && finished.code !== unstoredCode && !isTool;
 }
 
 /**

@@ -1,14 +1,14 @@
-// The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. It has
-// four ways to write, which save as many appends as they can:
-// - `stream` and `streamText` write *live events* in the background. Those that queue up share an append, and text
-//   deltas are merged. An append with only text is also *paced*: the runs of a client may have only a few of those in
-//   flight, so it can wait for its turn. Its *ticket* stands for it in that wait.
-// - `defer` lets the start record of a step (`begin`) wait for the next append.
-// - `join` is like `stream`, but its caller waits until the event is in the log.
-// - `store` writes events atomically in one append, such as the outcome of a step.
+// The queue of appends of a run with steps. Parallel steps write through it, so their events keep one order. It also
+// saves appends. A step that streams a text makes these calls:
+//
+//   defer(start record)           is not queued yet, but waits for the next append
+//   stream(TEXT_MESSAGE_START)    queues an append of *live events*, with the start record. The step does not wait
+//   streamText("Hel"), ("lo")     are merged, and share that append if it has not begun
+//   store(END, outcome)           is one atomic append behind it. The step waits for this one
 import { stepRecord } from "../events.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
-import { isTextDelta, mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
+import { LiveAppend } from "./live-append.js";
+import { mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
 import { DeferredStartRecords, fitTogether } from "./start-records.js";
 /** @import { Content, LiveEvent, LiveSource } from "./live-events.js" */
 
@@ -21,24 +21,18 @@ export class Outbox {
    */
   #queueEnd = Promise.resolve();
   /**
-   * The live events of the last append in the queue, until that append begins.
-   * @type {LiveEvent[] | undefined}
+   * The last append in the queue, while it can still take live events.
+   * @type {LiveAppend | undefined}
    */
-  #unsent;
-  /**
-   * The pacing ticket of `#unsent`. It is set while that has only text, and nobody waits for its append.
-   * @type {import("../cluster/append-pacing.js").Ticket | undefined}
-   */
-  #pacingTicket;
+  #openAppend;
   /** Whether this host has made a start record. */
   hasBegun = false;
-  /** The start records from `defer` that wait for the next append. Unlike `#unsent`, they are not in the queue. */
-  #deferred;
+  #deferredStarts;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */
   constructor(heldRun) {
     this.#heldRun = heldRun;
-    this.#deferred = new DeferredStartRecords(heldRun, () => this.#streamDeferred());
+    this.#deferredStarts = new DeferredStartRecords(heldRun, () => this.#streamDeferred());
   }
 
   /**
@@ -67,15 +61,15 @@ export class Outbox {
    * @param {string} event
    */
   defer(event) {
-    this.#deferred.add(event);
+    this.#deferredStarts.add(event);
   }
 
   /**
-   * Takes the deferred start records, not `#unsent`, for the last append of a host. It returns none while an earlier
+   * Takes the deferred start records for the last append of a host. It returns none while an earlier
    * start record is in flight: if that one were never stored, the log would have only the later ones.
    */
-  takeUnsent() {
-    return this.#deferred.takeForLastAppend();
+  takeDeferred() {
+    return this.#deferredStarts.takeForLastAppend();
   }
 
   /**
@@ -95,76 +89,12 @@ export class Outbox {
   streamText(source, content) {
     const { type, messageId, delta } = content;
     this.#streamDeferred();
-    if (this.#unsent && mergeDelta(this.#unsent, source, content)) return;
+    if (this.#openAppend && mergeDelta(this.#openAppend.events, source, content)) return;
     for (const part of splitIntoDeltas(delta)) this.#enqueue({ event: { type, messageId, delta: part }, source });
   }
 
-  #streamDeferred() {
-    if (this.#deferred.isEmpty) return;
-    for (const live of this.#asLive(this.#deferred.take())) this.#enqueue(live);
-  }
-
   /**
-   * Wraps start records as live events. After the log has rejected an event, the later ones with the same `source` are
-   * dropped. So each record gets its own source.
-   * @param {string[]} begins
-   */
-  #asLive(begins) {
-    const onStored = () => this.#deferred.markStored(1);
-    return begins.map((event) => ({ event, source: {}, isBegin: true, onStored }));
-  }
-
-  /**
-   * Adds a live event to the append that waits, or queues a new append.
-   * @param {LiveEvent} live
-   */
-  #enqueue(live) {
-    if (!isTextDelta(live)) this.#stopPacing();
-    if (this.#unsent) this.#unsent.push(live);
-    else this.#queueLiveAppend(live);
-  }
-
-  /**
-   * Queues a new append. Later live events join it until it begins.
-   * @param {LiveEvent} first
-   */
-  #queueLiveAppend(first) {
-    const unsent = [first];
-    const ticket = isTextDelta(first) ? {} : undefined; // the pacer fills it in
-    this.#unsent = unsent;
-    this.#pacingTicket = ticket;
-    void this.#inOrder(async () => {
-      const { pace } = this.#heldRun;
-      const isStillPaced = ticket && ticket === this.#pacingTicket;
-      if (isStillPaced) await pace.enter(ticket);
-      if (this.#unsent === unsent) {
-        this.#unsent = undefined;
-        this.#pacingTicket = undefined;
-      }
-      try {
-        await sendLiveEvents(this.#heldRun, unsent);
-      } finally {
-        if (ticket) pace.leave(ticket);
-      }
-    });
-  }
-
-  /** Lets no further event join the append that waits, because another append is queued behind it. */
-  #sealLiveAppend() {
-    this.#stopPacing();
-    this.#unsent = undefined;
-  }
-
-  /**
-   * Ends the pacing of the waiting text, because something else waits for it. It then overtakes the text of other runs.
-   */
-  #stopPacing() {
-    if (this.#pacingTicket) this.#heldRun.pace.leave(this.#pacingTicket);
-    this.#pacingTicket = undefined;
-  }
-
-  /**
-   * Writes an event that may share its append with others. It resolves when the event is in the log.
+   * Like `stream`, but it resolves when the event is in the log.
    * @param {string} event
    */
   async join(event) {
@@ -182,19 +112,19 @@ export class Outbox {
    * @param {() => string[]} events is called when the earlier events are in the log
    */
   store(events) {
-    const begins = this.#deferred.take();
-    this.#sealLiveAppend();
+    const starts = this.#deferredStarts.take();
+    this.#closeOpenAppend();
     return this.#inOrder(async () => {
       try {
         const checkedEvents = checkOneAppend(events());
         // The deferred start records share this append if they fit. Otherwise they go first, in their own append.
-        if (begins.length > 0 && !fitTogether([...begins, ...checkedEvents]))
-          await sendLiveEvents(this.#heldRun, this.#asLive(begins.splice(0)));
-        await this.#heldRun.appendWhole([...begins, ...checkedEvents]);
-        this.#deferred.markStored(begins.length);
+        if (starts.length > 0 && !fitTogether([...starts, ...checkedEvents]))
+          await sendLiveEvents(this.#heldRun, this.#asLive(starts.splice(0)));
+        await this.#heldRun.appendWhole([...starts, ...checkedEvents]);
+        this.#deferredStarts.markStored(starts.length);
       } catch (error) {
         // The steps have begun all the same, so send their start records alone.
-        if (!this.#heldRun.signal.aborted) await sendLiveEvents(this.#heldRun, this.#asLive(begins));
+        if (!this.#heldRun.signal.aborted) await sendLiveEvents(this.#heldRun, this.#asLive(starts));
         throw error;
       }
     });
@@ -207,15 +137,50 @@ export class Outbox {
    */
   storeUnchecked(events) {
     this.#streamDeferred();
-    this.#sealLiveAppend();
+    this.#closeOpenAppend();
     return this.#inOrder(async () => this.#heldRun.appendWhole(await events()));
   }
 
   /** Resolves when all that was given so far is written or refused. */
   drained() {
     this.#streamDeferred();
-    this.#stopPacing();
+    this.#openAppend?.stopPacing();
     return this.#queueEnd;
+  }
+
+  #streamDeferred() {
+    if (this.#deferredStarts.isEmpty) return;
+    for (const live of this.#asLive(this.#deferredStarts.take())) this.#enqueue(live);
+  }
+
+  /**
+   * Wraps start records as live events. After the log has rejected an event, the later ones with the same `source` are
+   * dropped. So each record gets its own source.
+   * @param {string[]} starts
+   */
+  #asLive(starts) {
+    const onStored = () => this.#deferredStarts.markStored(1);
+    return starts.map((event) => ({ event, source: {}, isBegin: true, onStored }));
+  }
+
+  /**
+   * Adds a live event to the open append, or queues a new append.
+   * @param {LiveEvent} live
+   */
+  #enqueue(live) {
+    if (this.#openAppend) return this.#openAppend.add(live);
+    const append = new LiveAppend(this.#heldRun, live);
+    this.#openAppend = append;
+    const onSending = () => {
+      if (this.#openAppend === append) this.#openAppend = undefined;
+    };
+    void this.#inOrder(() => append.send(onSending));
+  }
+
+  /** Lets no further event join the open append, because another append is queued behind it. */
+  #closeOpenAppend() {
+    this.#openAppend?.stopPacing();
+    this.#openAppend = undefined;
   }
 
   /** @param {() => Promise<void>} work */

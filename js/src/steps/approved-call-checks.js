@@ -1,17 +1,20 @@
-// A run that resumes an interrupt can approve tool calls. It must then execute each of them exactly as the approver saw
-// it. But a framework may skip such a call, and a program may change its arguments.
+// A person has approved the tool call refund({"euros":20}), and this run resumes that interrupt. The run must now
+// execute exactly that call. An adapter gets it with `find`, and announces it with `expect`. Three things can go wrong:
 //
-// The adapters use this file to find the approved calls, and to check both. A violation fails the run, and the
-// interrupt reopens. An approval is *outdated* if its call cannot run any more.
-import { callIn, resolutionOf } from "../cluster/interrupt-call-lookup.js";
+//   edit_not_supported      the program passes messages in which the call has 200 euros (`checkGiven`)
+//   approved_call_skipped   the agent ends, and its framework has not executed the call (`check`)
+//   interrupt_outdated      the call cannot run any more, for example because its run was deleted
+//
+// Each of them fails the run. After the first two, the interrupt reopens.
 import { hasTrustedEdits } from "../cluster/trusted-edits-check.js";
 import { readThread } from "../cluster/thread-and-branch-reads.js";
 import { runPath } from "../cluster/api-paths.js";
-import { approves, outdatedApprovalError, denies } from "../conversation/interrupts-and-decisions.js";
+import { approves, outdatedApprovalError } from "../conversation/interrupts-and-decisions.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { canonicalJson, tryParseJson } from "../json.js";
-import { warnOnce } from "../warnings.js";
+import { approvalMissingFrom, callsToExecute } from "./approved-call-lookup.js";
 /** @import { History, HeldRun, Json, Nodes } from "../types.js" */
+/** @import { ApprovalFormat, ResumingRun } from "./approved-call-lookup.js" */
 
 /**
  * @typedef {Object} ApprovedCall a call that the run has approved, and whose tool has no result yet
@@ -24,8 +27,6 @@ import { warnOnce } from "../warnings.js";
  * @property {unknown} [editedArgs] the arguments that the approver wants instead
  * @property {boolean} isClosed whether the call cannot run: the conversation lacks it, or has a denial as its result
  */
-
-/** @typedef {Parameters<typeof resolutionOf>[1]} ResumingRun its `resume` has the decisions */
 
 /**
  * Returns the value of a call's arguments, or their text if that is not JSON.
@@ -68,8 +69,7 @@ export class ApprovedCalls {
    * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
    * @param {History} history
    * @param {ResumingRun} run
-   * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework says which
-   *   interrupts are approval requests, and which decisions approve
+   * @param {Partial<ApprovalFormat>} format
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
@@ -81,16 +81,7 @@ export class ApprovedCalls {
       if (outdated) throw this.#fail(outdatedApprovalError(outdated.interruptId));
     }
 
-    /** @type {ApprovedCall[]} */
-    const approved = [];
-    for (const entry of interrupts) {
-      const { payload } = resolutionOf(entry, run) ?? {};
-      const isApprovalRequest = entry.toolCall && isRequest(entry.interrupt);
-      if (!isApprovalRequest || denies(payload)) continue;
-      const call = callToExecute(messages, entry, payload, isYes);
-      if (call) approved.push(call);
-    }
-    return approved;
+    return callsToExecute({ messages, interrupts }, run, { isRequest, isYes });
   }
 
   /**
@@ -102,14 +93,15 @@ export class ApprovedCalls {
   }
 
   /**
-   * Calls `run.history()` for an adapter. That call throws if an approval is outdated. An agent with a loop of its own
-   * may catch the error and continue. With an adapter it must not, so this also fails the run.
+   * Calls `run.history()` for an adapter. If that throws for an outdated approval, this also fails the run, so that the
+   * agent cannot catch the error and go on.
    * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
    */
   historyOf(run) {
-    return run
-      .history(this)
-      .catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
+    return run.history(this).catch((error) => {
+      if (hasCode(error, "interrupt_outdated")) this.#fail(error);
+      return Promise.reject(error);
+    });
   }
 
   /**
@@ -190,45 +182,4 @@ export class ApprovedCalls {
   get #requestOptions() {
     return { signal: this.#heldRun.signal, patienceMs: Infinity };
   }
-}
-
-/**
- * Returns an approval of the run whose interrupt is not in a list.
- * @param {Json[]} interrupts
- * @param {ResumingRun} run
- * @param {(payload: any) => boolean} isYes
- */
-function approvalMissingFrom(interrupts, run, isYes) {
-  return run.resume.find(
-    ({ interruptId, status, payload }) =>
-      status === "resolved" && isYes(payload) && !interrupts.some((entry) => entry.interruptId === interruptId),
-  );
-}
-
-/**
- * Returns the tool call of an approval request that was not denied, unless its tool has run already.
- * @param {History["messages"]} messages
- * @param {Json} request the entry of the interrupt in the history
- * @param {any} payload of the decision
- * @param {(payload: any) => boolean} isYes
- * @returns {ApprovedCall | undefined}
- */
-function callToExecute(messages, { interrupt, toolCall }, payload, isYes) {
-  const call = callIn(messages, interrupt.toolCallId);
-  const id = call?.id ?? interrupt.toolCallId;
-  const result = messages.findLast(({ toolCallId }) => toolCallId === id);
-  const hasRun = result && !result.metadata?.denied;
-  if (hasRun) return undefined;
-
-  // The payload is not an explicit denial, but this framework does not read it as an approval either.
-  if (!isYes(payload)) {
-    warnOnce(
-      'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
-    );
-    return undefined;
-  }
-  const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
-  const logged = allCalls.filter((candidate) => candidate.id === id).map((match) => match.function);
-  const isClosed = !call || result !== undefined;
-  return { ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed };
 }

@@ -1,7 +1,8 @@
-// A run that resumes an interrupt executes the tool calls that a person has approved. But an agent can run several
-// loops of its framework in one run. Each loop gets the conversation as it was when the run began, and so sees the
-// approved call without a result. Only the first loop may execute the call. This file gives its outcome to the others.
+// A person has approved the tool call "c1", and this run resumes that interrupt. Its agent runs two loops of a
+// framework, for example with two calls of `invoke`. Each loop gets the conversation as it was when the run began, and
+// so sees "c1" without a result. Only the first loop may execute the call. This file gives its outcome to the second.
 import { outcomeOf } from "../records/step-outcome.js";
+import { prefixOf } from "../records/step-record.js";
 import { escaped } from "./step-names.js";
 /** @import { Scope, Steps } from "../types.js" */
 
@@ -63,7 +64,7 @@ export class ApprovedCallOutcomes {
 
   /** @param {string} id */
   #find(id) {
-    return this.#outcomes.get(id) ?? this.#recorded(id);
+    return this.#outcomes.get(id) ?? this.#findInRecords(id);
   }
 
   /**
@@ -72,21 +73,20 @@ export class ApprovedCallOutcomes {
    * @param {string} id
    * @returns {(() => Promise<Execution>) | undefined}
    */
-  #recorded(id) {
+  #findInRecords(id) {
     const { past } = this.#steps;
-    // A record has the full name of its step, such as `plan#1/tool:c1#1`: the prefix of the scope in which it ran, its
-    // name, and a count of the uses of that name. This looks for the first use, in any scope.
+    // The step can be in any scope, as in "plan#1/tool:c1#1", whose prefix is "plan#1/".
     const [toolName, executeName] = stepNamesOf(id).map((name) => `${escaped(name)}#1`);
+    // A model of this run can have made a new call with the same id. The step of that call comes after the first model
+    // call of its scope, and that of the approved call comes before it.
+    const isIdReused = this.#steps.hasCall(id);
     const endedSteps = new Set();
     for (const { step: name = "" } of past.records) {
-      const prefix = name.slice(0, name.lastIndexOf("/") + 1);
-      const record = past.recordOf(name);
-      // A model can reuse the approved call's id for a new call, whose record must be skipped. A record counts as that
-      // of a new call if both hold: this run has itself made a call with this id (`hasCall`), and the first model call
-      // of the record's scope has ended before the record.
-      const isNewCall = this.#steps.hasCall(id) && endedSteps.has(`${prefix}model#1`);
+      const prefix = prefixOf(name);
+      const isAfterModelCall = endedSteps.has(`${prefix}model#1`);
       endedSteps.add(name);
-      if (!record || isNewCall) continue;
+      const record = past.recordOf(name);
+      if (!record || (isIdReused && isAfterModelCall)) continue;
       if (name === prefix + toolName) return async () => ({ output: outcomeOf(record, { name, call: { id } }) });
       if (name === prefix + executeName) return async () => /** @type {Execution} */ (outcomeOf(record, { name }));
     }

@@ -1,39 +1,35 @@
 // An attempt is one call of a step's function. This file builds the `step` argument of that function, and takes its
 // output, which has two ways into the log:
-// - Text and progress are *live*: they are streamed at once, through the outbox, which is the run's queue of appends.
-//   If the attempt fails, its messages are withdrawn.
-// - Emitted events, such as tool calls, are buffered. They are stored together with the step record, and only on
-//   success.
-import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
+//
+//   step.text("Let me look.")             is streamed at once. If the attempt fails, the message is withdrawn
+//   step.toolCall("c1", "weather", {})    is *emitted*: it waits here, and is stored with the record of a success
+import { callEvents, isStepRecord, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { digest } from "../platform/digest.js";
 import { usageByModel } from "../records/terminal-event.js";
 import { needsReferences, withReferences } from "../records/text-deduplication.js";
 import { instructionsIn } from "../records/model-instructions.js";
-import { usageOf } from "./argument-checks.js";
 import { markSymbol } from "./scope.js";
+import { StreamedMessages } from "./streamed-messages.js";
 import { isOfSummary } from "./summary-steps.js";
+import { usageOf } from "./usage-check.js";
 /** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
 
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
   #outbox;
+  #messages;
   /**
-   * The streamed messages, by id. `stored`: the START is in the log. `isEnded`: the END is in `#events`.
-   * @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata, isEnded?: boolean }>}
-   */
-  #messages = new Map();
-  /**
-   * The emitted events, as JSON.
+   * The serialized events that wait for the record.
    * @type {string[]}
    */
-  #events = [];
+  #emittedEvents = [];
   #isClosed = false;
-  #calls;
+  #toolCallIdsOfRun;
   #name;
   #storedInstructions;
   /**
-   * The error with which the log has rejected a live event. The outbox sets it, and it fails the attempt.
+   * The error with which the log has rejected a streamed event. The outbox sets it, and it fails the attempt.
    * @type {unknown}
    */
   refused;
@@ -42,21 +38,20 @@ export class Attempt {
    * @type {Usage[]}
    */
   usage = [];
-  #began = performance.now();
+  #beganAt = performance.now();
   /**
    * The fields of the record that say what the attempt has cost. `close` sets them.
    * @type {{ tookMs?: number, usage?: Usage[] }}
    */
   cost = {};
   /**
-   * Further fields for the record of a failure. In a model call, the adapter describes the prompt in them. They have
-   * nothing to do with `scope.mark`.
+   * Further fields for the record of a failure, in which an adapter describes the prompt of a model call.
    * @type {object | undefined}
    */
   mark;
 
   /**
-   * @param {Outbox} outbox
+   * @param {Outbox} outbox the run's queue of appends
    * @param {Scope} scope of the steps inside this one
    * @param {Object} facts
    * @param {string} facts.id
@@ -70,8 +65,9 @@ export class Attempt {
   constructor(outbox, scope, { id, name, calls, storedInstructions, key, attempt, signal }) {
     this.#name = name;
     this.#storedInstructions = storedInstructions;
-    this.#calls = calls;
+    this.#toolCallIdsOfRun = calls;
     this.#outbox = outbox;
+    this.#messages = new StreamedMessages(outbox, this);
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
     /**
@@ -113,26 +109,7 @@ export class Attempt {
     if (typeof delta !== "string") throw new TypeError(`the text of a step must be a string, not ${typeof delta}`);
     // A step that summarizes the conversation shows no text to readers.
     if (this.#isClosed || isOfSummary(this.#name)) return;
-
-    // Start the message at its first part. `stored` tells `withdrawn` whether the log has a START to close.
-    if (!this.#messages.has(messageId)) {
-      const message = { kind, stored: false };
-      this.#messages.set(messageId, message);
-      const start = {
-        type: `${kind}_MESSAGE_START`,
-        messageId,
-        role: kind === "TEXT" ? "assistant" : "reasoning",
-        metadata,
-      };
-      // If the log rejects a live event, the outbox sets `refused` on the event's `source`.
-      this.#outbox.stream({ event: serializeEvent(start), source: this, onStored: () => (message.stored = true) });
-    }
-    if (delta !== "")
-      this.#outbox.streamText(this, {
-        type: kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT",
-        messageId,
-        delta,
-      });
+    this.#messages.write(kind, messageId, delta, metadata);
   }
 
   /**
@@ -154,10 +131,9 @@ export class Attempt {
     const instructions = instructionsIn(request);
     const hash = await digest(JSON.stringify(instructions));
     if (this.#isClosed) return;
-    const event = serializeEvent(
-      // The field `told` marks a record with instructions, and names the step that has sent them.
-      stepRecord({ told: this.#name, digest: hash, ...(!this.#storedInstructions.has(hash) && instructions) }),
-    );
+    const newInstructions = this.#storedInstructions.has(hash) ? undefined : instructions;
+    // The field `told` marks a record with instructions, and names the step that has sent them.
+    const event = serializeEvent(stepRecord({ told: this.#name, digest: hash, ...newInstructions }));
     this.#storedInstructions.add(hash);
     // The event has a source of its own, so that a rejection does not fail this attempt.
     this.#outbox.stream({ event, source: {} });
@@ -169,8 +145,7 @@ export class Attempt {
    * @param {Metadata} metadata
    */
   endWith(messageId, metadata) {
-    const message = this.#messages.get(messageId);
-    if (message) message.metadata = metadata;
+    this.#messages.setEndMetadata(messageId, metadata);
   }
 
   /**
@@ -180,13 +155,13 @@ export class Attempt {
   emit(...events) {
     if (events.some(isStepRecord)) throw new TypeError("emit: a step cannot emit a step record");
     if (this.#isClosed) return;
-    this.#events.push(...events.map(serializeEvent));
-    for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") this.#calls.add(toolCallId);
+    this.#emittedEvents.push(...events.map(serializeEvent));
+    for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") this.#toolCallIdsOfRun.add(toolCallId);
   }
 
   /** The number of events that were emitted. */
   get emitted() {
-    return this.#events.length;
+    return this.#emittedEvents.length;
   }
 
   /**
@@ -198,21 +173,18 @@ export class Attempt {
    * @param {T} value
    */
   fitted(value) {
-    if (!needsReferences(value, [...this.#endEvents(), ...this.#events])) return value;
+    if (!needsReferences(value, [...this.#messages.endEvents(), ...this.#emittedEvents])) return value;
     // A reference can point only to an emitted event, because a new host gets no others. So emit the ENDs now.
-    this.#events.push(...this.#endEvents());
-    for (const message of this.#messages.values()) message.isEnded = true;
-    return withReferences(
-      value,
-      this.#events.map((event) => JSON.parse(event)),
-    );
+    this.#emittedEvents.push(...this.#messages.end());
+    const emittedEvents = this.#emittedEvents.map((event) => JSON.parse(event));
+    return withReferences(value, emittedEvents);
   }
 
   /** Marks the function as ended. Later output, for example from a timer, is dropped. */
   close() {
     this.#isClosed = true;
     this.cost = {
-      tookMs: Math.round(performance.now() - this.#began),
+      tookMs: Math.round(performance.now() - this.#beganAt),
       usage: this.usage.length > 0 ? usageByModel(this.usage) : undefined,
     };
   }
@@ -220,20 +192,11 @@ export class Attempt {
   /** Returns the events to store with the record of a success: the ENDs of the messages, and the emitted events. */
   kept() {
     if (this.refused) throw this.refused;
-    return [...this.#endEvents(), ...this.#events];
-  }
-
-  /** Returns the END events of the messages that are still open. */
-  #endEvents() {
-    return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) =>
-      isEnded ? [] : serializeEvent({ type: `${kind}_MESSAGE_END`, messageId, metadata }),
-    );
+    return [...this.#messages.endEvents(), ...this.#emittedEvents];
   }
 
   /** Returns the events to store with the record of a failure: a withdrawal for each message that is in the log. */
   withdrawn() {
-    return [...this.#messages]
-      .filter(([, { stored }]) => stored)
-      .map(([messageId, { kind }]) => serializeEvent(withdrawal(kind, messageId)));
+    return this.#messages.withdrawals();
   }
 }

@@ -1,5 +1,9 @@
-// The steps `call` and `defer`, which create a child run. `call` waits for the child's end, and stores its result. A
-// deferred child runs after this run has ended, so `defer` only stores whether the child was created.
+// The two steps that create a child run:
+//
+//   await run.call("research", input)    waits for the child's end, and stores its result
+//   await run.defer("clean up", input)   stores only whether the child was created. It runs after this run has ended
+//
+// Each host creates the child with the same idempotency key. So after a takeover, the cluster returns the same child.
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { ChildCalls } from "./child-calls.js";
 import { longNameChars } from "./step-runner.js";
@@ -10,16 +14,16 @@ import { endOf } from "./wait-polling.js";
 
 export class ChildStep {
   #parts;
-  #store;
+  #storeOutcome;
   #children;
 
   /**
    * @param {Parts} parts the objects that the steps of one run share
-   * @param {StoreOutcome} store stores the outcome of a step, and returns that record
+   * @param {StoreOutcome} storeOutcome returns the record that it has stored
    */
-  constructor(parts, store) {
+  constructor(parts, storeOutcome) {
     this.#parts = parts;
-    this.#store = store;
+    this.#storeOutcome = storeOutcome;
     this.#children = new ChildCalls(parts.heldRun);
   }
 
@@ -33,16 +37,16 @@ export class ChildStep {
   async perform(task, options, idempotencyKey, startRecordStored) {
     const { heldRun, tenant, waits } = this.#parts;
     const creation = this.#create(task, options, idempotencyKey, startRecordStored);
-    // After a takeover, the response may say that the child has ended long ago. The call must then win a race such as
-    // `Promise.race([call, sleep])`. So `look` keeps all other waits from ending until the response has come.
+    // After a takeover, the child may have ended long ago, and must then win `Promise.race([call, sleep])`. So no other
+    // wait may end until the response has come, which `look` ensures.
     const [created] = await waits.look(Promise.all([creation, startRecordStored]));
-    if (options.defer) return this.#store(task, outcomeOfDefer(created));
+    if (options.defer) return this.#storeOutcome(task, outcomeOfDefer(created));
 
+    // Even a child that has ended goes through `wait`, which sorts its end among the ends of the other waits.
     const knownEnd = created.ended ? endOf(created, heldRun.clock) : undefined;
-    // If the child has ended already, `wait` only orders that end among the ends of other waits, and `created` has the
-    // outcome. Otherwise `wait` resolves when the child ends, with its final state as `child`.
-    const { child = created } = await waits.wait(task, { call: created.key }, knownEnd);
-    return this.#store(task, outcomeOfCall(child, tenant));
+    const end = await waits.wait(task, { call: created.key }, knownEnd);
+    const child = end.child ?? created;
+    return this.#storeOutcome(task, outcomeOfCall(child, tenant));
   }
 
   /**
@@ -52,36 +56,38 @@ export class ChildStep {
    * @param {Promise<unknown> | undefined} startRecordStored
    */
   #create(task, options, idempotencyKey, startRecordStored) {
-    const startRecordIfNeeded = this.#needsStartRecordFirst(task, options) && startRecordStored;
-    return Promise.all([idempotencyKey, startRecordIfNeeded, this.#needLevel(options)]).then(([key]) => {
+    const startRecordIfNeeded = this.#needsStartRecordFirst(task, options) ? startRecordStored : undefined;
+    return Promise.all([idempotencyKey, startRecordIfNeeded, this.#checkClusterLevel(options)]).then(([key]) => {
       task.scope.throwIfStopped();
       return this.#children.start(key, options);
     });
   }
 
   /**
-   * Reports whether the step's start record must be stored before the child is created. For `call`, it always must. A
-   * deferred child does nothing yet, and a new host computes the same idempotency key. So `defer` waits in two cases:
-   *
-   *   - This run may be resuming an interrupt. If it fails, another run can resume the same interrupt. That run needs
-   *     the record to find the key, or it would create a second child.
-   *   - The step's name is so long that the log may reject the record.
+   * Reports whether the step's start record must be stored before the child is created.
    * @param {Task} task
    * @param {ChildOptions} options
    */
   #needsStartRecordFirst({ name }, { defer }) {
-    return !defer || this.#parts.journal.mayResume || name.length > longNameChars;
+    if (!defer) return true; // the child of `call` begins to work at once
+    // If a run that resumes an interrupt fails, another run can resume it. That run needs the record to find the
+    // idempotency key, or it would create a second child.
+    if (this.#parts.journal.mayResume) return true;
+    // The log may reject a record with so long a name.
+    return name.length > longNameChars;
   }
 
   /**
-   * Rejects if the cluster is too old for an option of a child. It waits out an outage without a limit (`Infinity`).
+   * Rejects if the cluster is too old for an option of a child.
    * @param {ChildOptions} options
    */
-  #needLevel({ defer, timeoutMs, metadata }) {
+  #checkClusterLevel({ defer, timeoutMs, metadata }) {
     const { heldRun, level } = this.#parts;
-    if (metadata) return level.need(jobsLevel, "the metadata of a child", heldRun.signal, Infinity);
-    if (!defer && timeoutMs === undefined) return undefined;
-    return level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", heldRun.signal, Infinity);
+    const maxWaitMs = Infinity; // an outage of the cluster must not fail the step
+    if (metadata) return level.need(jobsLevel, "the metadata of a child", heldRun.signal, maxWaitMs);
+    if (defer) return level.need(endingsLevel, "defer", heldRun.signal, maxWaitMs);
+    if (timeoutMs !== undefined) return level.need(endingsLevel, "timeoutMs of call", heldRun.signal, maxWaitMs);
+    return undefined;
   }
 }
 

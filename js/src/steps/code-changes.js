@@ -1,6 +1,10 @@
-// `run.changed(name)` lets a program change its steps while older runs are still open, like `patched` in Temporal. It
-// reports whether the calling code takes the new path. That code takes the old path if an earlier host has come past
-// this point without calling `changed`. The choice of the new path is stored as a *marker* step.
+// `run.changed` lets a program change its steps while older runs are still open, like `patched` in Temporal:
+//
+//   if (await run.changed("tax")) await run.step("tax", addTax);
+//   await run.step("charge", charge);
+//
+// A run whose earlier host has called "charge" without passing this `changed` gets false, and stays on the old path.
+// Any other run gets true, and stores that as a *marker* step, so that its later hosts get true as well.
 import { turn } from "../platform/timers.js";
 import { escaped } from "./step-names.js";
 /** @import { Scope, Steps } from "../types.js" */
@@ -40,22 +44,21 @@ export class CodeChanges {
   /** @param {string} marker */
   #choosePath(marker) {
     if (this.#fitsNewPath(marker)) return this.#storeMarker(marker);
-    // The earlier host has made calls that this host has not repeated, which suggests the old path. `isCallDue` says
-    // that the replay waits for such a call. If it does not, a stored result comes next. Then return false at once,
-    // because during a wait that stored result would reach the agent before the result of `changed`.
-    if (!this.#scope.order.isCallDue) return false;
-    // A parallel branch may still make the awaited call in this turn of the event loop, so check again after it.
-    return turn().then(() => (this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false));
+    // An earlier host has called a step that this host has not called yet, such as "charge".
+    const replayWaitsForCall = this.#scope.order.isCallDue;
+    // A parallel branch may still make that call in this turn of the event loop, so check again after it.
+    if (replayWaitsForCall) return turn().then(() => (this.#fitsNewPath(marker) ? this.#storeMarker(marker) : false));
+    // The replay is about to return a stored result. During a wait, that would overtake the result of `changed`.
+    return false;
   }
 
   /** @param {string} marker */
   #fitsNewPath(marker) {
-    const scope = this.#scope;
-    const wasTakenByEarlierHost = scope.past.attemptsOf(marker) > 0;
-    if (wasTakenByEarlierHost) return true;
-    // `order` replays the recorded calls. `missing` is the first one that this host must make, and has not made.
-    const hasRepeatedAllCalls = !scope.order.isBehind || scope.order.missing === undefined;
-    return hasRepeatedAllCalls;
+    const hasMarker = this.#scope.past.attemptsOf(marker) > 0;
+    if (hasMarker) return true;
+    // Without a marker, the new path fits if this host has repeated all calls of the earlier hosts.
+    const { order } = this.#scope;
+    return !order.isBehind || order.missing === undefined;
   }
 
   /** @param {string} marker */

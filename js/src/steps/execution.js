@@ -1,23 +1,18 @@
 // The execution of one run with steps on one host. `Steps` is a facade: it connects the parts in this folder, and is
-// what the rest of the package uses. Its life cycle is: `call` (the agent), `ready` (before the first step), `perform`
-// (for each step), and `finish`.
+// what the rest of the package uses. For the agent `async (run) => run.step("charge", charge)`, the host calls:
 //
-// Terms:
-// - A *scope* is code that calls steps: the agent, or the function of one step.
-// - The *journal* has the step records and events that earlier hosts of this run have stored.
-// - An *earlier run* has resumed the same interrupt as this run, and did not finish.
-// - A *loop* is a framework's cycle of model calls and tools, such as one `invoke`. An agent can run several.
+//   context()    for the methods of `run`
+//   call(agent)  in which the first step awaits `ready`, and each step goes through `perform`
+//   finish()     which waits for all steps, and returns the RUN_FINISHED
 //
-// Other copies of this package use `Steps` and the objects that it leads to. So their public properties keep their
-// names.
+// The rest serves the adapters of frameworks. Other copies of this package use `Steps` and the objects that it leads
+// to, so their public properties keep their names.
 import { readInput } from "../cluster/agent-conversation-reads.js";
 import { readRun } from "../cluster/api-paths.js";
 import { readPrompt } from "../cluster/prompt-reads.js";
 import { EarlierRecords } from "../conversation/earlier-turn-records.js";
 import { decisionsIn } from "../conversation/interrupts-and-decisions.js";
 import { readRejected } from "../conversation/rejected-attachments.js";
-import { hasCode } from "../errors.js";
-import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { Clock } from "../lease/clock.js";
 import { onAbort, sharedController } from "../platform/abort-signals.js";
@@ -30,16 +25,17 @@ import { plainJson } from "../value-codec.js";
 import { ApprovedCalls } from "./approved-call-checks.js";
 import { ApprovedCallOutcomes } from "./approved-call-outcomes.js";
 import { completionChecks } from "./completion-checks.js";
+import { giveBackIfDiverged } from "./diverged-run-release.js";
 import { createParts } from "./execution-parts.js";
 import { PendingSteps } from "./pending-steps.js";
 import { StepPerformer } from "./replay-or-run.js";
 import { createReplayOrder } from "./replay-order-factory.js";
 import { readHistoryAndDecisions, withEarlierResults } from "./run-conversation.js";
 import { runMethodsOf } from "./run-methods.js";
-import { giveBackIfDiverged } from "./release-events.js";
 import { RunStartup } from "./run-startup.js";
 import { Scope } from "./scope.js";
 import { StepCalls } from "./step-call.js";
+import { storeOnce } from "./store-once.js";
 import { summarize } from "./summary-steps.js";
 /** @import { History, HeldRun, Json, Nodes, Position, Summarize, Task } from "../types.js" */
 /** @import { PartsOptions } from "./execution-parts.js" */
@@ -61,7 +57,7 @@ export class Steps {
   /** @type {Promise<void> | undefined} */
   #ready;
   /**
-   * Why no step may begin.
+   * Why no step may begin after `finish` or `forbid`, as the text of the error.
    * @type {string | undefined}
    */
   #closedReason;
@@ -70,11 +66,8 @@ export class Steps {
    * @type {(() => void) | undefined}
    */
   #stopTrackingScopes;
-  /**
-   * The cached result of `history`.
-   * @type {Promise<History & { resume?: Json[] }> | undefined}
-   */
-  #history;
+  /** @type {Promise<History & { resume?: Json[] }> | undefined} */
+  #cachedHistory;
 
   /** Whether the run has an agent function, and not just an iterable of events. */
   hasAgent = false;
@@ -88,9 +81,11 @@ export class Steps {
    * @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>}
    */
   scopes = new WeakMap();
+
+  // What the adapters of frameworks store about the run
+
   /**
-   * An agent can return a framework's result object. For each such object, this has a function that extracts the
-   * run's result from it. `answerOf` calls that function.
+   * For each result object of a framework that the agent may return, a function that extracts the run's result.
    * @type {WeakMap<object, () => unknown>}
    */
   answers = new WeakMap();
@@ -125,7 +120,7 @@ export class Steps {
     this.#heldRun = heldRun;
     /** Tracks the tool calls that a person has approved for this run. */
     this.approved = new ApprovedCalls(nodes, heldRun, halt);
-    /** Keeps the outcomes of the executed approved calls, so that a later loop of the run does not repeat them. */
+    /** Keeps the outcomes of the executed approved calls, so that a second `invoke` does not repeat them. */
     this.executions = new ApprovedCallOutcomes(this);
     this.#options = options;
     this.runId = heldRun.runId;
@@ -176,10 +171,7 @@ export class Steps {
    */
   async call(agent, contextOf) {
     this.hasAgent = true;
-    // `takenOver` says that the log has events. `leases` counts the run's leases, including this one.
-    const hadEarlierHost = this.#heldRun.takenOver && this.#heldRun.leases > 1;
-    // Earlier records can exist after a takeover, or in a retry, which inherits those of the failed run.
-    if (hadEarlierHost || this.#heldRun.retryOf !== undefined) {
+    if (mayHaveRecords(this.#heldRun)) {
       await this.#parts.journal.peek();
       if (this.#parts.journal.hasRecords) await this.ready();
     }
@@ -200,7 +192,7 @@ export class Steps {
     }
   }
 
-  /** Reads the journal, at the first call. It resolves when the first step can begin. */
+  /** Reads what earlier hosts have left in the log, at the first call. It resolves when the first step can begin. */
   ready() {
     if (this.#closedReason) throw this.#heldRun.signal.reason ?? new TypeError(this.#closedReason);
     if (!this.#ready) {
@@ -279,11 +271,10 @@ export class Steps {
 
   /**
    * If no step may begin in a scope, returns the promise that such a step gets instead: it rejects, or never settles.
-   * Otherwise it returns undefined.
+   * Otherwise it returns undefined. It always rejects for a job of a queue that other runs share, or they would hang.
    * @param {Scope} scope
    */
   refusal(scope) {
-    // `isJob`: the caller may be a job of a queue that other runs share. Its promise must settle, or they would hang.
     if (scope.isStopped) {
       const refusal = scope.refusals.refuse(scope.stopReason, isJob());
       refusal.catch(() => {}); // the agent need not await it
@@ -355,8 +346,8 @@ export class Steps {
 
   /** Returns the messages, the interrupts and the decisions with which the run has begun, as the log has them. */
   history() {
-    this.#history ??= readHistoryAndDecisions(this.#parts);
-    return this.#history;
+    this.#cachedHistory ??= readHistoryAndDecisions(this.#parts);
+    return this.#cachedHistory;
   }
 
   /**
@@ -430,29 +421,12 @@ export class Steps {
   }
 
   /**
-   * Appends events that belong to no step, unless a host has done so with the same idempotency key. It returns:
-   *   - "stored" if the run has events with this key, from this call or an earlier one.
-   *   - The error code if the log rejects the events. They are then dropped.
-   *   - undefined if it has not tried to append: `events` is empty, or this host only reads the run.
+   * Appends events that belong to no step, unless a host has done so with the same idempotency key.
    * @param {string} key
    * @param {Json[]} events
-   * @returns {Promise<string | undefined>}
    */
-  async storeOnce(key, events) {
-    const { storedOnce } = this.#parts.journal;
-    const calls = this.#parts.journal.toolCalls.ids;
-    if (storedOnce.has(key)) return "stored";
-    if (events.length === 0 || this.#heldRun.test?.onlyReads) return undefined;
-    storedOnce.add(key);
-    const outcome = await this.#parts.outbox
-      // The record with `shown` tells later hosts that the events of this key are in the log.
-      .store(() => [...events, stepRecord({ shown: key })].map(serializeEvent))
-      .then(
-        () => "stored",
-        (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)),
-      );
-    for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") calls.add(toolCallId);
-    return outcome;
+  storeOnce(key, events) {
+    return storeOnce(this.#parts, key, events);
   }
 
   /**
@@ -540,4 +514,14 @@ export class Steps {
     const fromOldRecords = this.#agentScope.notes.flatMap(({ usage }) => (usage ? [usage] : []));
     return reportedUsage([...this.#parts.journal.usage, ...fromOldRecords]);
   }
+}
+
+/**
+ * Reports whether a run can have step records before this host has stored any.
+ * @param {HeldRun} heldRun `takenOver` says that its log has events, and `leases` includes this host's lease
+ */
+function mayHaveRecords({ takenOver, leases, retryOf }) {
+  const hadEarlierHost = takenOver && leases > 1;
+  const inheritsRecords = retryOf !== undefined;
+  return hadEarlierHost || inheritsRecords;
 }

@@ -8,7 +8,7 @@
 // Two scopes matter here: `task.scope` is the code that has called the step, and `inner` is the step's own function.
 import { timeoutCode } from "../events.js";
 import { errorOf } from "../records/failures.js";
-import { storeCutOff, storeError, storeInterruption, storeRetry } from "../records/step-outcome.js";
+import { storeCutOff, storeError, storeInterruption, storeRetry } from "../records/failed-step-outcome.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
 /** @import { Finished, Parts, Task } from "../types.js" */

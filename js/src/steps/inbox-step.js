@@ -1,9 +1,9 @@
-// The step `inbox` returns the user messages that are queued behind the run. If none is queued, it waits for one, until
-// its deadline or until its AbortSignal aborts.
+// `run.inbox("reply", { waitMs: 60_000 })` returns the user messages that are queued behind the run. If none is queued,
+// it waits for one, until its deadline or until its AbortSignal aborts.
 //
-// An inbox that has lost a `Promise.race` must take no messages, because nobody would read them. The agent can say so
-// with an AbortSignal. An inbox without one has an *audience* instead: an object of lost-race-detection.js that finds
-// out whether any code still awaits the inbox.
+// In `Promise.race([inbox, sleep])`, the sleep can win. The inbox must then take no messages, because nobody would read
+// them. But it stays open, because the agent may await it again. For an inbox without an AbortSignal, `task.audience`
+// knows whether any code awaits it.
 import { stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { Inbox } from "./inbox.js";
@@ -13,16 +13,16 @@ import { Inbox } from "./inbox.js";
 /** Performs the inbox steps of one run. */
 export class InboxStep {
   #parts;
-  #store;
+  #storeOutcome;
   #inbox;
 
   /**
    * @param {Parts} parts the objects that all steps of the run share, such as the queue of its appends (`outbox`)
-   * @param {StoreOutcome} store stores the record of a step, and returns it
+   * @param {StoreOutcome} storeOutcome returns the record that it has stored
    */
-  constructor(parts, store) {
+  constructor(parts, storeOutcome) {
     this.#parts = parts;
-    this.#store = store;
+    this.#storeOutcome = storeOutcome;
     this.#inbox = new Inbox(parts.heldRun, parts.outbox);
   }
 
@@ -37,47 +37,48 @@ export class InboxStep {
     while (!isAborted(task)) {
       // A queued message must win a race against a later timeout. So `look` lets no other wait end during the request.
       const inputs = await waits.look(this.#inbox.take(task));
-      // `inputs` are those of the queued runs. The list is empty if no run is queued. It is undefined if some are
-      // queued, but no code awaits the inbox.
       if (inputs?.length) {
         await scope.order.live(); // `take` has stored the record, and earlier results reach the agent first
         return { step: name, value: inputs };
       }
       if (until === undefined || isAborted(task) || hasWonRace(audience)) break;
 
-      const isQueuedButNotAwaited = !inputs;
-      // The audience has changed since `take` asked it, so the agent may await the inbox again. Try once more.
-      if (isQueuedButNotAwaited && audience?.hasChanged) continue;
-      const end = await this.#waitForChange(task, audience, until, isQueuedButNotAwaited);
-      if (!end.message) break;
+      // `take` returns an empty list if nothing is queued, and undefined if it has left messages in the queue.
+      const isAwaitedByNobody = inputs === undefined;
+      const mayBeAwaitedAgain = audience?.hasChanged;
+      if (isAwaitedByNobody && mayBeAwaitedAgain) continue;
+      const end = await (isAwaitedByNobody ? this.#waitUntilAwaited(task, until) : this.#waitForMessage(task, until));
+      const isDeadline = !end.message;
+      if (isDeadline) break;
     }
 
-    // The inbox has taken nothing. It stores an empty result, or else, after an abort, that it was cancelled.
-    // `isDecided` says that the result is on its way to the log, so a later abort is ignored.
+    // The inbox has taken nothing. Once `isDecided` is set, the empty result counts even if the signal aborts.
     task.isDecided = !isAborted(task);
-    if (task.isDecided) return this.#store(task, { value: [] });
+    if (task.isDecided) return this.#storeOutcome(task, { value: [] });
     scope.throwIfStopped();
     await outbox.join(serializeEvent(stepRecord({ cancelled: name })));
     throw task.awaited?.signal?.reason;
   }
 
   /**
-   * Waits for the deadline, or for a reason to read the inbox again. In that case, the result has `message`.
    * @param {Task} task
-   * @param {Task["audience"]} audience
    * @param {number} until
-   * @param {boolean} isQueuedButNotAwaited the queued messages would end a wait for a message at once. So this waits
-   *   until the agent awaits the inbox again
    */
-  #waitForChange(task, audience, until, isQueuedButNotAwaited) {
+  #waitForMessage(task, until) {
+    if (task.audience) task.audience.onChange = () => {};
+    return this.#parts.waits.wait(task, { until, message: true });
+  }
+
+  /**
+   * Waits until the agent may await the inbox again. The queued messages would end `#waitForMessage` at once.
+   * @param {Task} task
+   * @param {number} until
+   */
+  #waitUntilAwaited(task, until) {
     const { waits } = this.#parts;
-    if (audience) {
-      audience.onChange = () => {
-        if (isQueuedButNotAwaited) waits.wake(task);
-      };
-    }
-    // A wait with `message` ends when a message is queued. One with `unheard` ignores the queue, and needs `wake`.
-    return waits.wait(task, isQueuedButNotAwaited ? { until, unheard: true } : { until, message: true });
+    // An `unheard` wait ignores the queue. `wake` ends it as if a message had come.
+    if (task.audience) task.audience.onChange = () => waits.wake(task);
+    return waits.wait(task, { until, unheard: true });
   }
 }
 

@@ -93,7 +93,7 @@ async function throwUnlessAwaited(task) {
   task.scope.throwIfStopped();
   // The code that has called the inbox has returned or thrown, so nobody would get the messages.
   if (task.scope.abandons(task)) throw new Abandoned();
-  // Only an inbox without an AbortSignal has an `audience` (lost-race-detection.js). Its `wants` reports whether any
+  // Only an inbox without an AbortSignal has an `audience` (inbox-consumers.js). Its `wants` reports whether any
   // code still awaits the inbox. With an AbortSignal, the agent waits until that aborts.
   const isStillAwaited = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
   task.isDecided = isStillAwaited;

@@ -1,8 +1,11 @@
-// Tracks the open steps of a run, to notice when all of them only wait. Each open step is busy, replaying or waiting.
-// After each change, `review` checks whether the run only waits. Then idle-release.js decides whether the host releases
-// it, and this file carries that out.
+// A run that only waits needs no host. This file notices that moment, from the state of each open step:
 //
-// A "drain" is the graceful shutdown of a host. It keeps new steps from starting, so they must wait for the next host.
+//   busy        the function of "charge" runs, or a record is being stored (`during`)
+//   replaying   "charge" has a stored result, which has not reached the agent yet (`beginReplay`)
+//   waiting     a sleep, an inbox or the call of a child (`beginWait`)
+//
+// After each change, `review` checks whether all steps wait. If so, `decideRelease` says whether the host releases the
+// run or keeps it. A *drain* is the graceful shutdown of a host. A step that it keeps from starting waits, too.
 import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
@@ -13,40 +16,32 @@ import { WorkCounter } from "./work-counter.js";
 
 /** @typedef {Pick<Task, "name" | "repeat">} Work */
 
-/**
- * Tracks whether the open steps of a run work or only wait. If all only wait, it releases the run, or frees its
- * concurrency slot for its children.
- */
 export class OpenSteps {
   #heldRun;
   #outbox;
   #slot;
   #draining;
-  /**
-   * The steps that were called, have no result, and are not in `waits`.
-   * @type {Set<Work>}
-   */
+  /** @type {Set<Work>} */
   #busy = new Set();
-  /** Counts the open steps that have a stored result. They are not in `#busy`. */
   replaying = new WorkCounter();
   /** @type {Map<Task, Wait>} */
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */
   #isBlockedByDrain = false;
-  /** The number of running agent loops of frameworks. They work between their steps, so they keep the run here. */
+
+  // Reasons to keep a run that only waits. The two times matter because the agent may be working outside steps.
+  /** The number of running agent loops of frameworks. */
   #loops = 0;
-  // After a result, the agent may be working outside steps. So the host keeps the run for a while after each of these
-  // two moments.
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
   /** When the agent last got a result, or began to wait for an inbox with an AbortSignal. */
   #progressAt = -Infinity;
   /** The number of steps that earlier hosts have called, set by run-startup.js. Many make a release costly. */
   replayedSteps = 0;
-  /** Whether a review is scheduled. */
+
   #isReviewScheduled = false;
   /** @type {Timer | undefined} */
-  #timer;
+  #nextReviewTimer;
 
   /**
    * @param {HeldRun} heldRun
@@ -95,7 +90,8 @@ export class OpenSteps {
   }
 
   #gotResult() {
-    this.#resultAt = this.#progressAt = performance.now();
+    this.#resultAt = performance.now();
+    this.#progressAt = this.#resultAt;
     this.review();
   }
 
@@ -120,8 +116,8 @@ export class OpenSteps {
   beginWait(task, wait) {
     this.#busy.delete(task);
     this.#waits.set(task, wait);
-    // `awaited.signal` is the AbortSignal of an inbox.
-    if (task.awaited?.signal) this.#progressAt = performance.now();
+    const isAbortableInbox = Boolean(task.awaited?.signal);
+    if (isAbortableInbox) this.#progressAt = performance.now();
     this.review();
   }
 
@@ -146,7 +142,7 @@ export class OpenSteps {
 
   /** Decides what becomes of the run, after the code of the agent has had its turn. */
   review() {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#nextReviewTimer);
     if (this.#isReviewScheduled || !this.#hasWaitingStep) return;
     this.#isReviewScheduled = true;
     // Let the agent react for one turn of the event loop, and then wait until the log has all queued appends.
@@ -197,7 +193,8 @@ export class OpenSteps {
         this.#release("the client drains");
         break;
       case "keep":
-        if (decision.reviewInMs !== undefined) this.#timer = setTimeout(() => this.review(), decision.reviewInMs);
+        if (decision.reviewInMs !== undefined)
+          this.#nextReviewTimer = setTimeout(() => this.review(), decision.reviewInMs);
         // The children may need the run's concurrency slot.
         if (waitsForChildren(run)) this.#slot.leave();
     }

@@ -11,7 +11,8 @@
 import { firstRunOf } from "../cluster/agent-conversation-reads.js";
 import { RunlogError } from "../errors.js";
 import { digest } from "../platform/digest.js";
-import { outcomeOf, storeCopy, storeInterruption } from "../records/step-outcome.js";
+import { storeInterruption } from "../records/failed-step-outcome.js";
+import { outcomeOf, storeCopy } from "../records/step-outcome.js";
 import { Abandoned } from "./errors.js";
 import { StepRunner } from "./step-runner.js";
 import { WaitSteps } from "./wait-steps.js";

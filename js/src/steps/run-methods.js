@@ -6,7 +6,8 @@ import { jobsLevel } from "../cluster/levels.js";
 import { needsOf, withExpects, withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { checkOptions, warnOfOptions } from "../options/option-checks.js";
 import { currentScope, followsAwait } from "../runtime/async-context.js";
-import { expiryOf, nameOf } from "./argument-checks.js";
+import { nameOf } from "./argument-checks.js";
+import { expiryOf } from "./interrupt-expiry.js";
 import { markSymbol, stepsSymbol } from "./scope.js";
 import { spentSoFar } from "./token-usage.js";
 /** @import { Parts, PlainRunner, RecordContext, Scope } from "../types.js" */

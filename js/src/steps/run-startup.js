@@ -55,7 +55,7 @@ export class RunStartup {
 
   #throwIfTooManyHostsLost() {
     const { maxTakeovers, maxCutOffs = Infinity } = this.#options;
-    const { takeovers, cutOffs } = this.#parts.journal;
+    const { takeovers, cutOffs } = this.#parts.journal.withoutProgress;
     if (cutOffs > maxCutOffs) throw tooManyCutOffsError("A step", cutOffs);
     if (takeovers > maxTakeovers) {
       throw new RunlogError(

@@ -3,7 +3,8 @@
 //
 // The helpers whose names end with `Of` do the checks. Each throws for an invalid argument, and otherwise returns what
 // the scope needs, such as the function to run (`workOf`) or the thing to wait for (`sleepOf`).
-import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./argument-checks.js";
+import { inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./argument-checks.js";
+import { callOf, deferOf } from "./child-argument-checks.js";
 import { StepInterrupted } from "./errors.js";
 /** @import { Clock, PlainRunner, Scope } from "../types.js" */
 

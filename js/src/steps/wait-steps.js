@@ -7,7 +7,7 @@ import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
-import { storeError } from "../records/step-outcome.js";
+import { storeError } from "../records/failed-step-outcome.js";
 import { ChildStep } from "./child-step.js";
 import { InboxStep } from "./inbox-step.js";
 /** @import { Finished, Parts, Task } from "../types.js" */

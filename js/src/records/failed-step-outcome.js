@@ -1,0 +1,93 @@
+// Stores the end of an attempt that has no value. If the tool "charge" throws after it has streamed a text, one append
+// has the withdrawal of that text, a TOOL_CALL_RESULT with the error, and the record { step: "tool:c1#1", error }.
+// The events that the attempt has emitted are dropped.
+//
+// A record also gets the attempt's `cost`, which is its duration and tokens. After an error, it gets its `mark`, too,
+// which names the attachments in the prompt of a failed model call.
+import { interruptedResult, resultEvent, stepRecord } from "../events.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
+import { isRefusedEvent } from "../lease/held-run-errors.js";
+import { stackOf, textOf } from "../steps/errors.js";
+import { stepFailureOf } from "./failures.js";
+import { eventsEndingCall } from "./step-outcome.js";
+/** @import { Attempt, Finished, Outbox } from "../types.js" */
+/** @import { Subject } from "./step-outcome.js" */
+
+/**
+ * Stores the failure of a step.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt | undefined} attempt
+ * @param {unknown} error
+ * @param {string} [code] a reason for the failure other than an exception, such as a timeout. By default, the record
+ *   gets the code of a failed inner step
+ */
+export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
+  const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
+  const result = call && eventsEndingCall(call, resultEvent(call.id, text, { failed: true }));
+  const failure = { step: name, ...stepFailureOf(error), ...(code && { code }), error: text };
+  return storeFailure(outbox, { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost }, result, attempt);
+}
+
+/**
+ * Stores the failure of an attempt that is not the last one.
+ * @param {Outbox} outbox
+ * @param {Attempt} attempt
+ * @param {{ name: string, until: number, clock?: import("../lease/clock.js").Stamp, error: unknown }} failure
+ */
+export function storeRetry(outbox, attempt, { name, until, clock, error }) {
+  return outbox.store(() => [
+    ...attempt.withdrawn(),
+    serializeEvent(
+      stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost }),
+    ),
+  ]);
+}
+
+/**
+ * Stores that a step was cut off or has timed out, and does not run again.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt} [attempt] that has timed out
+ * @param {string} [code]
+ */
+export function storeInterruption(outbox, { name, call, notes, context }, attempt, code) {
+  const result = call && eventsEndingCall(call, resultEvent(call.id, interruptedResult(code), { interrupted: true }));
+  return storeFailure(
+    outbox,
+    { step: name, interrupted: true, code, notes, context, ...attempt?.cost },
+    result,
+    attempt,
+  );
+}
+
+/**
+ * Ends an attempt that was stopped without an outcome: withdraws its text, and stores its token usage.
+ * @param {Outbox} outbox
+ * @param {Attempt} attempt
+ */
+export async function storeCutOff(outbox, attempt) {
+  // Wait for the queued appends, because only a message whose START is in the log gets a withdrawal.
+  await outbox.drained();
+  const { usage } = attempt.cost;
+  const events = [...attempt.withdrawn(), ...(usage ? [serializeEvent(stepRecord({ usage }))] : [])];
+  if (events.length > 0) await outbox.store(() => events);
+}
+
+/**
+ * Appends the record of a failure. If the log rejects the append of a tool, it tries again without the tool's result.
+ * @param {Outbox} outbox
+ * @param {Finished} record
+ * @param {string[] | undefined} result the events that end the call of a tool
+ * @param {Attempt} [attempt]
+ * @returns {Promise<Finished>}
+ */
+async function storeFailure(outbox, record, result, attempt) {
+  try {
+    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), serializeEvent(stepRecord(record))]);
+    return record;
+  } catch (error) {
+    if (!result || !isRefusedEvent(error)) throw error;
+    return storeFailure(outbox, record, undefined, attempt); // for example, the call has a result already
+  }
+}

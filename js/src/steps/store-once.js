@@ -1,0 +1,31 @@
+// Some events belong to no step, such as the result of a tool that is not durable. Each host that replays the run would
+// append them again. So they have an idempotency key, which their append stores in the record { shown: key }.
+import { hasCode } from "../errors.js";
+import { stepRecord } from "../events.js";
+import { serializeEvent } from "../lease/append-size-limits.js";
+/** @import { Json, Parts } from "../types.js" */
+
+/**
+ * Appends events, unless a host has done so with the same key. It returns:
+ *   - "stored" if the run has events with this key, from this call or an earlier one.
+ *   - The error code if the log rejects the events. They are then dropped.
+ *   - undefined if it has not tried to append: `events` is empty, or this host only reads the run.
+ * @param {Parts} parts the objects that all steps of the run share
+ * @param {string} key
+ * @param {Json[]} events
+ * @returns {Promise<string | undefined>}
+ */
+export async function storeOnce({ heldRun, journal, outbox }, key, events) {
+  const toolCallIds = journal.toolCalls.ids;
+  if (journal.storedOnce.has(key)) return "stored";
+  if (events.length === 0 || heldRun.test?.onlyReads) return undefined;
+  journal.storedOnce.add(key);
+  const outcome = await outbox
+    .store(() => [...events, stepRecord({ shown: key })].map(serializeEvent))
+    .then(
+      () => "stored",
+      (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)),
+    );
+  for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") toolCallIds.add(toolCallId);
+  return outcome;
+}
