@@ -19,7 +19,8 @@
  * @property {(body: Json) => boolean} isReply whether a body is a model's reply
  * @property {(body: Json) => Piece[]} piecesOf returns the output of a reply
  * @property {(body: Json) => Call[]} callsOf returns its calls of the program's tools
- * @property {(body: Json, request: Json) => import("./built-in-tools-and-sources.js").Extra[]} extrasOf returns its
+ * @property {(body: Json, request: Json) => import("./providers/built-in-tools-and-sources.js").Extra[]} extrasOf
+ *   returns its
  *   calls of built-in tools, its cited sources and its files
  * @property {(body: Json) => import("../../index.js").Usage[]} usageOf returns its token counts. There are several if
  *   the provider has run a model several times for one reply, for example to compact the prompt first

@@ -6,7 +6,7 @@
 import { perObject } from "../platform/per-object-cache.js";
 import { earlierReplies } from "./recorded-model-calls.js";
 import { addressOf } from "./request-recognition.js";
-import { responses } from "./openai-responses.js";
+import { responses } from "./providers/openai-responses.js";
 /** @import { Json, ModelRequest, Steps } from "../types.js" */
 
 /**

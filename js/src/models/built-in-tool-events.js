@@ -12,11 +12,11 @@
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { bodyOf } from "./reply-record.js";
-import { earlierCallsOf } from "./earlier-tool-calls.js";
-import { extrasOf } from "./built-in-tools-and-sources.js";
-import { objectsIn } from "./provider-json.js";
+import { earlierCallsOf } from "./tools/earlier-tool-calls.js";
+import { extrasOf } from "./providers/built-in-tools-and-sources.js";
+import { objectsIn } from "./providers/provider-json.js";
 import { earlierReplies } from "./recorded-model-calls.js";
-import { generatedCallId } from "./unique-tool-call-ids.js";
+import { generatedCallId } from "./tools/unique-tool-call-ids.js";
 /** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
@@ -87,7 +87,7 @@ export function emitExtras(writer, request, body, callIds) {
  * Returns a function that chooses the ids for each extra of one reply.
  * @param {Writer} writer
  * @param {string[]} programCallIds the ids of the reply's calls of the program's tools
- * @returns {(extra: import("./built-in-tools-and-sources.js").Extra, at: number) => ExtraIds}
+ * @returns {(extra: import("./providers/built-in-tools-and-sources.js").Extra, at: number) => ExtraIds}
  */
 function idChooser({ steps, attempt, liveEvents }, programCallIds) {
   const takenIds = new Set(programCallIds);
@@ -146,7 +146,7 @@ export async function builtInResults(steps, { input, previous_response_id, conve
 
 /**
  * Returns the AG-UI events of an extra.
- * @param {import("./built-in-tools-and-sources.js").Extra} extra
+ * @param {import("./providers/built-in-tools-and-sources.js").Extra} extra
  * @param {ExtraIds} ids
  */
 function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {

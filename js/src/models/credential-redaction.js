@@ -1,6 +1,6 @@
 // The errors of a provider and of `fetch` can quote the API key of a request. Such an error is stored in the step
 // record, so this file removes the request's credentials from it first.
-import { objectsIn } from "./provider-json.js";
+import { objectsIn } from "./providers/provider-json.js";
 /** @import { ModelRequest } from "../types.js" */
 
 /** The names of the headers, URL parameters and settings that have a credential. */

@@ -17,7 +17,7 @@ import { usageErrorResponse, runEndedResponse } from "./failure-reporting.js";
 import { ModelCall } from "./model-call.js";
 import { patchQueues } from "./p-queue-patch.js";
 import { addressOf, readRequest } from "./request-recognition.js";
-import { withoutStaleThinking } from "./stale-thinking.js";
+import { withoutStaleThinking } from "./providers/stale-thinking.js";
 import { fetchUseOf } from "./unused-fetch-warning.js";
 /** @import { Caller } from "./run-binding.js" */
 

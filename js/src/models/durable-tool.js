@@ -14,11 +14,11 @@ import { digest } from "../platform/digest.js";
 import { stepOptionsOf, workOf } from "../steps/argument-checks.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markSymbol } from "../steps/scope.js";
-import { matchEarlierByArguments, matchEarlierById } from "./earlier-tool-call-matching.js";
-import { durableToolNames, expectedCallsOf } from "./expected-tool-calls.js";
+import { matchEarlierByArguments, matchEarlierById } from "./tools/earlier-tool-call-matching.js";
+import { durableToolNames, expectedCallsOf } from "./tools/expected-tool-calls.js";
 import { callerOf, endedText, warnIfUnbound } from "./run-binding.js";
-import { matchCallOfThisRun } from "./tool-call-matching.js";
-import { pairingOf } from "./tool-result-pairing.js";
+import { matchCallOfThisRun } from "./tools/tool-call-matching.js";
+import { pairingOf } from "./tools/tool-result-pairing.js";
 /** @import { Caller } from "./run-binding.js" */
 
 /** @type {typeof import("../../models.js").durableTool} */

@@ -3,10 +3,10 @@
 // response, an error event in a stream, and failing the whole run.
 import { RunlogError } from "../errors.js";
 import { tryParseJson } from "../json.js";
-import { gemini } from "./gemini.js";
+import { gemini } from "./providers/gemini.js";
 import { errorInBody } from "./model-error.js";
 import { endedText } from "./run-binding.js";
-import { dataEvent, namedEvent } from "./sse.js";
+import { dataEvent, namedEvent } from "./providers/sse.js";
 /** @import { Format, Scope } from "../types.js" */
 
 /**

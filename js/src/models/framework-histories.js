@@ -1,6 +1,6 @@
 // A node exports a conversation only in the formats of the providers' APIs. `historyFor` also offers the formats of two
 // frameworks, OpenAI Agents and Mastra. This file converts the closest export into each of these.
-import { objectsIn } from "./provider-json.js";
+import { objectsIn } from "./providers/provider-json.js";
 /** @import { Json } from "../types.js" */
 
 /**

@@ -10,14 +10,14 @@ import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-checks.js";
 import { digest } from "../platform/digest.js";
 import { scopeOf, stepsSymbol } from "../steps/scope.js";
-import { storeDenials } from "./denial-storing.js";
-import { conversationOf } from "./earlier-tool-calls.js";
+import { storeDenials } from "./tools/denial-storing.js";
+import { conversationOf } from "./tools/earlier-tool-calls.js";
 import { frameworks } from "./framework-histories.js";
 import { wasRequested } from "./recorded-model-calls.js";
-import { responses } from "./openai-responses.js";
-import { isAsSigned } from "./signed-thinking.js";
-import { registerThinking } from "./stale-thinking.js";
-import { hasThinking, withoutThinking } from "./thinking-blocks.js";
+import { responses } from "./providers/openai-responses.js";
+import { isAsSigned } from "./providers/signed-thinking.js";
+import { registerThinking } from "./providers/stale-thinking.js";
+import { hasThinking, withoutThinking } from "./providers/thinking-blocks.js";
 /** @import { PromptQuery } from "../cluster/prompt-reads.js" */
 /** @import { Json, Steps } from "../types.js" */
 

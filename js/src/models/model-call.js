@@ -8,8 +8,8 @@
 import { abortWith, sharedSignal } from "../platform/abort-signals.js";
 import { withTexts } from "../records/text-deduplication.js";
 import { isJob } from "../runtime/async-context.js";
-import { anthropic } from "./anthropic.js";
-import { expectedCallsOf } from "./expected-tool-calls.js";
+import { anthropic } from "./providers/anthropic.js";
+import { expectedCallsOf } from "./tools/expected-tool-calls.js";
 import { deliverFailure } from "./failed-model-call.js";
 import { LibraryResponse } from "./library-response.js";
 import { matcherOf } from "./model-call-matching.js";
@@ -17,10 +17,10 @@ import { ModelError } from "./model-error.js";
 import { deliverReply } from "./reply-delivery.js";
 import { ReplyFetcher } from "./reply-fetcher.js";
 import { isInTool } from "./run-binding.js";
-import { setupDigestIn } from "./signed-thinking.js";
+import { setupDigestIn } from "./providers/signed-thinking.js";
 import { digestsOf } from "./step-names.js";
-import { pairingOf } from "./tool-result-pairing.js";
-import { resultsDigestOf, resultsIn } from "./tool-results-in-requests.js";
+import { pairingOf } from "./tools/tool-result-pairing.js";
+import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js";
 /** @import { ModelRequest, Scope, Steps } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 
@@ -124,7 +124,7 @@ export class ModelCall {
 
   /**
    * Pairs the tool results of the request with their calls, and stores those that no step has stored.
-   * @param {import("./tool-results-in-requests.js").SentResult[]} results
+   * @param {import("./tools/tool-results-in-requests.js").SentResult[]} results
    */
   async #storeResults(results) {
     const { steps, scope, isSilent } = this.#context;

@@ -3,7 +3,7 @@
 // attempt, the step stores that error. "The library" is the provider's SDK that has called `fetch`.
 import { tryParseJson } from "../json.js";
 import { textOf } from "../steps/errors.js";
-import { objectsIn } from "./provider-json.js";
+import { objectsIn } from "./providers/provider-json.js";
 /** @import { Json } from "../types.js" */
 
 /** The code of a ModelError that the library gets as an HTTP error. */

@@ -6,12 +6,12 @@
 // next request in the run's *pairing* of calls and results.
 import { tryParseJson } from "../json.js";
 import { finishExtras } from "./built-in-tool-events.js";
-import { expectedCallsOf } from "./expected-tool-calls.js";
+import { expectedCallsOf } from "./tools/expected-tool-calls.js";
 import { rebuildBody } from "./reply-rebuilding.js";
 import { bodyOf, callsIn } from "./reply-record.js";
-import { continueThread } from "./signed-thinking.js";
-import { markThinkingStale } from "./stale-thinking.js";
-import { pairingOf } from "./tool-result-pairing.js";
+import { continueThread } from "./providers/signed-thinking.js";
+import { markThinkingStale } from "./providers/stale-thinking.js";
+import { pairingOf } from "./tools/tool-result-pairing.js";
 /** @import { ModelRequest } from "../types.js" */
 /** @import { CallContext, PromptDigests } from "./model-call.js" */
 /** @import { Reply } from "./reply-record.js" */
@@ -59,7 +59,7 @@ const toolCallsOf = ({ request, isSilent }, reply) =>
  * Returns the body for the library, when the log has all of the reply, and its tool calls are expected.
  * @param {CallContext} context
  * @param {Reply} reply
- * @param {import("./expected-tool-calls.js").ToolCall[]} calls
+ * @param {import("./tools/expected-tool-calls.js").ToolCall[]} calls
  */
 async function prepareBody({ steps, scope, request }, reply, calls) {
   await finishExtras(steps, request, reply); // the calls of built-in tools, sources and files that the log still lacks

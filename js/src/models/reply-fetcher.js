@@ -7,17 +7,17 @@
 import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { abortWith } from "../platform/abort-signals.js";
 import { longestTimerMs } from "../platform/timers.js";
-import { anthropic } from "./anthropic.js";
+import { anthropic } from "./providers/anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background-responses.js";
 import { builtInResults, emitExtras } from "./built-in-tool-events.js";
-import { earlierCallsOf } from "./earlier-tool-calls.js";
+import { earlierCallsOf } from "./tools/earlier-tool-calls.js";
 import { LiveEvents } from "./live-events.js";
 import { abortedError, asModelError, brokeOffCode, errorOfResponse, noReplyError } from "./model-error.js";
 import { isEventStream, keptHeaders, readReply } from "./reply-reading.js";
 import { bodyOf, callsIn } from "./reply-record.js";
 import { redactCredentials } from "./credential-redaction.js";
-import { thinkingMetadataOf } from "./signed-thinking.js";
-import { pairingOf } from "./tool-result-pairing.js";
+import { thinkingMetadataOf } from "./providers/signed-thinking.js";
+import { pairingOf } from "./tools/tool-result-pairing.js";
 /** @import { Attempt, Json } from "../types.js" */
 /** @import { CallContext, PromptDigests } from "./model-call.js" */
 /** @import { Reply } from "./reply-record.js" */

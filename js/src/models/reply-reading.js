@@ -9,11 +9,11 @@ import { isUnfinished } from "./background-responses.js";
 import { noReplyError, readOrFail, throwErrorIn } from "./model-error.js";
 import { generateStream, setEchoedFields } from "./reply-rebuilding.js";
 import { bodyOf } from "./reply-record.js";
-import { done, framesOf } from "./sse.js";
+import { done, framesOf } from "./providers/sse.js";
 import { StreamFrames } from "./stream-compaction.js";
 import { packFrames } from "./stream-packing.js";
 import { reportUsage } from "./token-usage.js";
-import { hasCallsWithIds, replaceRepeatedIds, reserveCallIds } from "./unique-tool-call-ids.js";
+import { hasCallsWithIds, replaceRepeatedIds, reserveCallIds } from "./tools/unique-tool-call-ids.js";
 /** @import { Attempt, Json, ModelRequest } from "../types.js" */
 /** @import { Reply } from "./reply-record.js" */
 

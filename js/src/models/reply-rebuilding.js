@@ -3,7 +3,7 @@
 //
 // The `frames` of a stored reply are *joined*: their deltas are merged. *Echoed* fields are those in which a reply
 // repeats its request. They are stored as null.
-import { objectsIn } from "./provider-json.js";
+import { objectsIn } from "./providers/provider-json.js";
 import { unpackFrames } from "./stream-packing.js";
 /** @import { Json, ModelRequest } from "../types.js" */
 

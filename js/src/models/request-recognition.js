@@ -1,10 +1,10 @@
 // The durable fetch sees only the arguments of `fetch`. This file decides from the URL and the body whether they are a
 // request to a model, and in which provider's format.
 import { isObject, tryParseJson } from "../json.js";
-import { anthropic } from "./anthropic.js";
-import { chat } from "./chat-completions.js";
-import { gemini } from "./gemini.js";
-import { responses } from "./openai-responses.js";
+import { anthropic } from "./providers/anthropic.js";
+import { chat } from "./providers/chat-completions.js";
+import { gemini } from "./providers/gemini.js";
+import { responses } from "./providers/openai-responses.js";
 
 /**
  * @typedef {Object} ModelRequest

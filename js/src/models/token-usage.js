@@ -1,5 +1,5 @@
 // Reports the token usage of a model's reply to the step of the model call. Counts that are not valid are left out.
-import { sum } from "./provider-json.js";
+import { sum } from "./providers/provider-json.js";
 /** @import { Attempt, Json, ModelRequest } from "../types.js" */
 
 /**

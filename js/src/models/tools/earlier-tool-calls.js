@@ -1,0 +1,129 @@
+// Finds the tool calls of earlier runs to which this run can still give a result.
+//
+// In run 1, the model calls `refund` with the id c1, and the run ends with an interrupt to get an approval. Run 2
+// brings the decision `{ approved: true }`. For run 2, c1 is an *earlier call* in the state "approved".
+//
+// `steps` is the execution of the current run.
+import { fallback } from "../../errors.js";
+import { tryParseJson } from "../../json.js";
+import { perObject } from "../../platform/per-object-cache.js";
+import { workingAgents } from "../../runtime/running-agent-registry.js";
+import { escaped } from "../../steps/step-names.js";
+import { objectsIn } from "../providers/provider-json.js";
+import { decisiveState, statesOf } from "./tool-call-interrupt-states.js";
+/** @import { Json, Steps } from "../../types.js" */
+/** @import { InterruptState } from "./tool-call-interrupt-states.js" */
+
+/**
+ * @typedef {Object} EarlierCall a tool call of an earlier run that can still get a result
+ * @property {string} id in the conversation
+ * @property {string} name
+ * @property {unknown} args
+ * @property {InterruptState} [interruptState] undefined if there is no interrupt about it
+ * @property {unknown[]} payloads of the decisions with which this run approves or denies it
+ * @property {boolean} begunInEarlierRun whether its tool has begun in a run that did not finish
+ * @property {boolean} isDue whether this run should run it: it is in the last reply, or the run resumes an interrupt
+ * @property {boolean} hasDenial whether the conversation has a denial as its result
+ */
+
+const readCallsOnce = perObject(readCalls);
+
+/**
+ * Returns the calls of earlier runs to which this run may give results, those of the newest message first.
+ * @param {Steps} steps
+ */
+export function earlierCallsOf(steps) {
+  const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // the credential may not cover earlier runs
+  void steps.track(calls); // the run waits for this, even if the agent does not await its tool
+  return steps.keep(() => calls); // meanwhile, the host does not release the run as one that only waits
+}
+
+/**
+ * Returns the messages up to the user message of a run. An agent of `serve` has them already.
+ * @param {Steps} steps
+ */
+export async function conversationOf(steps) {
+  const messagesOfAgent = workingAgents.get(steps);
+  await steps.ready();
+  return objectsIn(messagesOfAgent ?? (await steps.history()).messages);
+}
+
+/**
+ * Reads the earlier calls from the conversation and its interrupts.
+ * @param {Steps} steps
+ * @returns {Promise<EarlierCall[]>}
+ */
+async function readCalls(steps) {
+  const messages = await conversationOf(steps);
+  const begunIds = steps.earlier.callIds;
+  const resultKinds = new Map(
+    messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true ? "denial" : "result"]),
+  );
+  const callsByReply = messages
+    .filter(({ role }) => role === "assistant")
+    .reverse()
+    .map(({ toolCalls }) => objectsIn(toolCalls));
+  // A denied call counts as open, because an earlier host of this run can have stored the denial in a step, which this
+  // host must replay.
+  const openCalls = callsByReply.flat().filter(({ id }) => begunIds.has(id) || resultKinds.get(id) !== "result");
+  if (openCalls.length === 0) return [];
+
+  const { interrupts, resume } = await steps.history();
+  const decisions = objectsIn(resume);
+  const interruptStates = await statesOf(interrupts, decisions, callsByReply.flat());
+  restoreToolScopes(steps, openCalls);
+  for (const entry of interruptStates) {
+    if (entry.call && entry.state === "denied" && wasTakenForApproval(steps, entry.call.id, entry.payload))
+      entry.state = "approved";
+  }
+  return openCalls.map((call) => {
+    const ofCall = interruptStates.filter((entry) => entry.call === call);
+    const decided = ofCall.filter(({ state }) => state === "approved" || state === "denied");
+    return {
+      id: call.id,
+      name: call.function?.name,
+      args: tryParseJson(call.function?.arguments),
+      interruptState: decisiveState(ofCall),
+      payloads: decided.map(({ payload }) => payload),
+      begunInEarlierRun: begunIds.has(call.id),
+      isDue: decisions.length > 0 || callsByReply[0].includes(call),
+      hasDenial: resultKinds.get(call.id) === "denial",
+    };
+  });
+}
+
+/**
+ * Records in which scope an earlier host of this run has begun the tool of each call. `steps.toolPlaces` maps the id of
+ * a call to the prefix of that scope. For example, the step `outer#1/tool:c1#1` maps `c1` to `outer#1/`.
+ * @param {Steps} steps
+ * @param {Json[]} calls
+ */
+function restoreToolScopes(steps, calls) {
+  // `past` has the step records of earlier hosts. A start record has the step's full name in `begin`.
+  for (const { begin: stepName = "" } of steps.past.records) {
+    for (const { id } of calls) {
+      // With the added "/", a step of the agent's own scope matches, too. Its prefix is empty.
+      if (!`/${stepName}`.endsWith(`/tool:${escaped(id)}#1`)) continue;
+      const scopePrefix = stepName.slice(0, stepName.lastIndexOf("/") + 1);
+      steps.toolPlaces.set(id, scopePrefix);
+    }
+  }
+}
+
+/**
+ * Reports whether an older version of this package took a denial such as `{ approved: 0 }` for an approval, and began
+ * the tool. The call must then count as approved, or the replay of the run would diverge.
+ * @param {Steps} steps
+ * @param {string} id of the call
+ * @param {any} payload
+ */
+function wasTakenForApproval({ past }, id, payload) {
+  const hasBegun = (/** @type {string} */ kind) =>
+    past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
+  // The older version knew only `false` and `{ approved: false }` as denials.
+  return payload !== false && payload.approved !== false && hasBegun("tool") && !hasBegun("denial");
+}
+
+/** @param {EarlierCall} call */
+export const isDeniedOrCancelled = ({ interruptState }) =>
+  interruptState === "denied" || interruptState === "cancelled";

@@ -1,0 +1,108 @@
+// A request to a model has a tool result, and its tool call has been found. This file appends the result to the
+// conversation, unless the call must not get one, or gets it from the step of a durable tool.
+//
+// A call is *paired* once a request has brought its result, and later requests are then not matched with it. It has
+// `earlier` if an earlier run has made it. It is *silent* if its reply stays out of the conversation.
+import { resultEvent } from "../../events.js";
+import { escaped } from "../../steps/step-names.js";
+import { warnOnce } from "../../warnings.js";
+import { conversationOf, isDeniedOrCancelled } from "./earlier-tool-calls.js";
+import { durableToolNames } from "./expected-tool-calls.js";
+import { isSilentCall } from "./tool-result-matching.js";
+import { contentOf } from "./tool-results-in-requests.js";
+/** @import { Steps } from "../../types.js" */
+/** @import { TrackedCall } from "./tool-result-matching.js" */
+
+/** Part of each text that a node puts into a history instead of a result. */
+const placeholderResultText = "It may have taken effect all the same: check before making it again.";
+
+/**
+ * Stores a result, unless its call gets one in another way. It reports whether the call's result is this one.
+ * @param {Steps} steps
+ * @param {TrackedCall} call
+ * @param {import("./tool-results-in-requests.js").SentResult} sent
+ */
+export async function storeResult(steps, call, { id: sentId, result }) {
+  const content = contentOf(result);
+  // A history can have an old denial or a placeholder for an earlier run's call. The call then stays unpaired, so that
+  // a later request can still bring its real result.
+  if (call.earlier && (await isFromHistory(steps, [call.id, sentId], content))) return false;
+  call.isPaired = true;
+  if (isSilentCall(call) || hasUndecidedInterrupt(steps, call) || hasToolStep(steps, call)) return false;
+
+  const isDenied = call.earlier !== undefined && isDeniedOrCancelled(call.earlier);
+  // If the log has the result already, there are no events, and `storeOnce` appends nothing.
+  const events = call.hasResult ? [] : [{ ...resultEvent(call.id, "", metadataOf(result, isDenied)), content }];
+  call.hasResult = true;
+  const outcome = await steps.storeOnce(resultKeyOf(call), events);
+  warnAbout(outcome, call.name, isDenied);
+  return true;
+}
+
+/**
+ * Returns the deduplication key under which the result of a call is stored, so that only one host stores it.
+ * @param {TrackedCall} [call]
+ */
+export const resultKeyOf = (call) => `result ${call?.replyId} ${call?.id}`;
+
+/**
+ * Reports whether a result only comes from the history, and not from the tool. Until the tool of an earlier run's call
+ * has run, the history has an old denial or a placeholder for it.
+ * @param {Steps} steps
+ * @param {Array<string | undefined>} callIds
+ * @param {unknown} content
+ */
+async function isFromHistory(steps, callIds, content) {
+  const messages = await conversationOf(steps);
+  const oldResults = messages.filter(({ toolCallId }) => toolCallId && callIds.includes(toolCallId));
+  return String(content).includes(placeholderResultText) || oldResults.some((message) => message.content === content);
+}
+
+/**
+ * Reports whether an interrupt about a call has no decision in this run. An earlier run can have raised it, or this one
+ * (`asksAbout`).
+ * @param {Steps} steps
+ * @param {TrackedCall} call
+ */
+function hasUndecidedInterrupt(steps, { id, sentId, earlier }) {
+  if (["pending", "expired", "closed"].includes(earlier?.interruptState ?? "")) return true;
+  return steps.asksAbout(id) || steps.asksAbout(sentId ?? id);
+}
+
+/**
+ * Reports whether the step of a durable tool gives a call its result, on any host.
+ * @param {Steps} steps
+ * @param {TrackedCall} call
+ */
+function hasToolStep({ toolPlaces, executions, past }, { id, earlier, hasResult }) {
+  // Any of three is enough: the tool has begun in this run (`toolPlaces` has the scope of each such call), it has begun
+  // in an unfinished earlier run, or it has run after an approval (`executions` has those outcomes).
+  if (toolPlaces.has(id) || earlier?.begunInEarlierRun || (earlier && executions.has(id))) return true;
+  // Or an earlier host has begun a step `tool:ID#N`, in any scope, and has not finished it. `past` has its records.
+  const isOpen = (/** @type {string} */ step) => `/${step}`.includes(`/tool:${escaped(id)}#`) && !past.recordOf(step);
+  return !hasResult && past.records.some(({ begin }) => begin && isOpen(begin));
+}
+
+/**
+ * @param {import("../api-format.js").Result} result
+ * @param {boolean} isDenied
+ */
+function metadataOf(result, isDenied) {
+  if (isDenied) return { denied: true };
+  return result.failed ? { failed: true } : undefined;
+}
+
+/**
+ * @param {unknown} outcome of storing a result
+ * @param {string} name of the tool
+ * @param {boolean} isDenied the tool of a denied call has not run at all
+ */
+function warnAbout(outcome, name, isDenied) {
+  if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
+  const isNewResult = outcome === "stored" || outcome === "too_large";
+  if (isNewResult && !isDenied && !durableToolNames.has(name)) {
+    warnOnce(
+      `the tool ${name} is not durable. Outside a step, it runs again after a crash. Wrap it in durableTool or run.tool`,
+    );
+  }
+}
