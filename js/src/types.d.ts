@@ -29,7 +29,7 @@ export type { Note, Usage } from "./records/terminal-event.js";
 export type { Finished } from "./records/step-record.js";
 export type { Attempt } from "./steps/attempt.js";
 export type { Outbox } from "./steps/append-queue.js";
-export type { Task } from "./steps/step-call.js";
+export type { Task } from "./steps/task.js";
 export type { Scope } from "./steps/scope.js";
 export type { Parts } from "./steps/execution-parts.js";
 

@@ -22,7 +22,7 @@ export class StepTimeout {
    */
   failure;
 
-  /** @param {import("../steps/step-call.js").Task} task */
+  /** @param {import("../steps/task.js").Task} task */
   constructor(task) {
     this.#task = task;
     this.#controller = childController(task.scope.signal);

@@ -6,7 +6,7 @@
 // Each host creates the child with the same idempotency key. So after a takeover, the cluster returns the same child.
 import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { ChildCalls } from "./child-calls.js";
-import { longNameChars } from "./step-runner.js";
+import { longNameChars } from "./write-ahead-start.js";
 import { endOf } from "./wait-polling.js";
 /** @import { Parts, Task } from "../types.js" */
 /** @import { Child } from "./child-calls.js" */

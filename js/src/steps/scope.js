@@ -1,9 +1,13 @@
-// Steps can be nested. A *scope* is the code that calls steps: the agent, or the function of one step. It gives each of
-// its steps a full name, such as `order#1/charge#2`, and passes the step on to `Steps`, the execution of the whole run.
-// The adapters of frameworks reach the run through their scope, too.
+// A *scope* is code that calls steps: the agent, or the function of one step. This agent has three scopes:
 //
-// In a runtime without AsyncLocalStorage, a call of `run.step` after an `await` may come from inside any running step.
-// Such a call is *doubtful*: it counts for the agent's scope, and its name may be used only once.
+//   await run.step("order", async () => {   // the agent's scope names this step "order#1"
+//     await run.step("charge", pay);        // the scope of "order#1" names this one "order#1/charge#1"
+//   });                                     // and `pay` runs in a third scope
+//
+// A scope names its steps, tracks them, and passes them on to `Steps`, the execution of the whole run.
+//
+// Without AsyncLocalStorage, a call of `run.step` after an `await` may come from any of these scopes. Such a call is
+// *doubtful*: it counts for the agent's scope, and its name may be used only once.
 import { enter } from "../runtime/async-context.js";
 import { Races } from "../runtime/lost-race-detection.js";
 import { LateCalls } from "./calls-after-stop.js";
@@ -32,9 +36,9 @@ export function scopeOf(run) {
 }
 
 /**
- * @typedef {Object} Outer the step whose function is a scope
- * @property {Scope} parent
- * @property {string} name the numbered name
+ * @typedef {Object} Outer the step whose function is a scope: "order#1" for the second scope above
+ * @property {Scope} parent the scope that has called the step
+ * @property {string} name the full name of the step
  * @property {import("../records/step-history.js").StepHistory} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
  * @property {Watch} [watch] tracks the changes of a framework's context object
@@ -77,7 +81,7 @@ export class Scope {
   ended;
   /** Counts the steps that wait for their turn to return a result of an earlier host. They are not in `running`. */
   replaying = new WorkCounter();
-  /** Makes the rejections that `Steps.refusal` returns for steps that are called too late in this scope. */
+  /** Rejects the steps that are called after this scope has stopped, or the run has ended. */
   refusals = new LateCalls();
   /**
    * Ends the code of this scope with an error, from outside that code.
@@ -94,10 +98,8 @@ export class Scope {
     this.signal = signal;
     this.#steps = steps;
     this.outer = outer;
-    /**
-     * The key by which an async context finds this scope in `steps.scopes`. `steps.remains` is a weak handle of the
-     * run, so a timer that keeps the mark does not keep the run in memory.
-     */
+    // An async context has only this mark, and finds the scope by it. The mark has only a weak handle of the run
+    // (`remains`), so a timer that outlives the run does not keep it in memory.
     this.mark = { run: steps.remains };
     steps.scopes.set(this.mark, this);
     /** What the names of the steps in this scope begin with. */
@@ -107,8 +109,7 @@ export class Scope {
   // Calling steps
 
   /**
-   * Resolves when RUN_STARTED is in the log, and steps can begin. If the scope has stopped or the run has ended, it
-   * returns the promise of `steps.refusal` instead, which rejects or never settles.
+   * Resolves when steps can begin. If it is too late for that, it ends as a step would: it rejects or never settles.
    */
   ready() {
     return this.#steps.refusal(this) ?? this.#steps.ready();
@@ -145,11 +146,10 @@ export class Scope {
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
-    // Record in which scope the tool was called. At its end, the run checks that each approved tool call was executed.
+    // At its end, the run checks that each approved tool call was executed. It needs to know in which scope.
     this.#steps.toolPlaces.set(callId, this.prefix);
-    // `callId` says which tool call the step executes. Only with `call` does the step also store a TOOL_CALL_RESULT.
-    // A call gets only one, and the durable `fetch` may have stored it already, from a request to the model.
-    const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
+    // A tool call gets only one TOOL_CALL_RESULT. The durable `fetch` may have stored it from a request to the model.
+    const callWithoutResult = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
     const outcome = this.#steps.perform({
       scope: this,
       name: this.#numberedName(`tool:${callId}`, doubtful),
@@ -158,12 +158,12 @@ export class Scope {
       repeat,
       watch,
       callId,
-      call,
+      call: callWithoutResult,
       ...options,
     });
-    // A call that this run does not have comes from an interrupted run, and a person has approved it. Keep its outcome,
-    // so that another agent loop in this run does not execute the call again.
-    if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
+    // Keep the outcome of a call that a person has approved, so that another agent loop does not execute it again.
+    const isFromInterruptedRun = !this.#steps.hasCall(callId);
+    if (isFromInterruptedRun) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
 
@@ -250,16 +250,16 @@ export class Scope {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const abort = () => reject(signal.reason);
-      const ended = () => signal.removeEventListener("abort", abort);
+      const stopListening = () => signal.removeEventListener("abort", abort);
       this.crash = reject;
       const outcome = Promise.resolve(this.enter(work));
       outcome.then(
         (value) => {
-          ended();
+          stopListening();
           resolve(value);
         },
         (error) => {
-          ended();
+          stopListening();
           reject(error);
         },
       );
@@ -303,16 +303,15 @@ export class Scope {
   }
 
   /**
-   * Reports whether a waiting step is given up. That happens once the code of this scope has ended, with one exception:
-   * in the agent's scope, a step that waits for its next attempt goes on if the agent has returned and not thrown.
+   * Reports whether this scope gives up a step that waits.
    * @param {Task} task
    */
   abandons({ awaited }) {
     if (this.ended === undefined) return false;
+    if (awaited !== undefined) return true; // nobody needs the sleep, the message or the child any more
+    // The step has a function, and waits for its next attempt. It gets that only from an agent that has returned.
     const isReturnedAgent = this.outer === undefined && this.ended === "returned";
-    // A step with a function has no `awaited`. Its only wait is the delay between two attempts.
-    const waitsForRetry = awaited === undefined;
-    return !(isReturnedAgent && waitsForRetry);
+    return !isReturnedAgent;
   }
 
   /** Resolves when no step of this scope runs. */

@@ -1,44 +1,14 @@
-// The promise that the agent gets when it calls a step. It settles with the outcome that an earlier host has stored, or
-// else with the outcome of performing the step now (replay-or-run.js).
+// Makes the promise that the agent gets from a call such as `run.step("charge", work)`. The `task` describes that call.
+// The promise settles with the outcome that an earlier host has stored, or else with that of performing the step now.
 //
-// A step is *abandoned* if it still waits when the code that has called it ends. Its promise then never settles.
-//
-// The *journal* has the step records of earlier hosts. A host reads it before its first step. An *inbox* is a step that
-// waits for a user message. It must not take one after the agent has aborted it, or has stopped awaiting it because
-// another promise has won a `Promise.race`.
-//
-// A scope's *replay order* gives its code the stored results in the order in which an earlier host has got them.
+// It can also stay pending. If the agent races `run.sleep` against a tool and returns after the tool, the sleep is
+// *abandoned*, and the code that awaits it never continues.
 import { RunlogError } from "../errors.js";
 import { isBound } from "../runtime/async-context.js";
 import { SharedNames } from "../runtime/determinism-warnings.js";
 import { Abandoned } from "./errors.js";
 import { rejectAsAbortedEarlier, rejectingOnAbort } from "./inbox.js";
-/** @import { Attempt, Finished, Parts, Scope, Usage } from "../types.js" */
-/** @import { Awaited } from "./wait-steps.js" */
-
-/**
- * @typedef {Object} Call the options of one call of a step. A `Task` has these and those of `Subject`, such as the name
- * @property {Scope} scope the code that has called it: the agent, or the function of another step
- * @property {(attempt: Attempt) => unknown} [work] its function
- * @property {Awaited} [awaited] instead of `work`: the time, message or child that it waits for
- * @property {boolean} repeat whether it runs again after a crash has cut it off
- * @property {import("./retry.js").Retry} [retry]
- * @property {number} [timeoutMs] of each attempt
- * @property {AbortSignal} [endsWith] the attempt times out when this aborts
- * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
- * @property {boolean} [streams] code outside the step sees its progress, as the callbacks of a model call do
- * @property {() => void} [onAbandoned] says that the step will never return
- * @property {boolean} [pulled] it only advances while code outside it reads its stream, and that code can call steps
- * @property {boolean} [doubtful] it may have been called inside another step. A runtime without AsyncLocalStorage
- *   cannot tell that after an `await`
- * @property {string} [callId] for the step of a tool, the id of its tool call
- * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
- * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/inbox-consumers.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
- *   finds out whether any code still awaits the inbox, or whether it has lost a race
- * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
- * @typedef {import("../records/step-outcome.js").Subject & Call} Task
- */
+/** @import { Finished, Parts, Task } from "../types.js" */
 
 /** Turns each call of a step into the promise that its caller gets. */
 export class StepCalls {
@@ -60,21 +30,19 @@ export class StepCalls {
   }
 
   /**
-   * Returns the promise that the agent gets for a step. It has the stored outcome, or else the step is performed.
    * @param {Task} task
    * @returns {Promise<any>}
    */
   perform(task) {
     const { steps, heldRun, waits } = this.#parts;
     const { scope } = task;
-    const inboxSignal = task.awaited?.signal;
-    const refusal = steps.refusal(scope);
+    const refusal = steps.refusal(scope); // the scope has stopped, or the run has ended
     if (refusal) return refusal;
 
-    // The fast path: the journal is read already, and has the outcome of this step.
     const record = this.#recordForFastPath(task);
-    if (record) return this.#replayFast(task, record);
+    if (record) return this.#fastPath(task, record);
 
+    // The general path waits until the step records are read.
     const isAfterThrow = scope.ended === "failed";
     const performed = steps.ready().then(() => this.#replayOrPerform(task, isAfterThrow));
     // Only a crash test has a probe, which follows each step. It finds the user's line in the current stack trace, so
@@ -83,25 +51,65 @@ export class StepCalls {
     this.#sharedNames.watch(task, outcome);
     const ended = steps.track(outcome, task);
 
+    // Only an inbox, the step that waits for a user message, can have an AbortSignal.
+    const inboxSignal = task.awaited?.signal;
     const abortable = inboxSignal ? rejectingOnAbort(task, inboxSignal, outcome, waits) : outcome;
     const returned = pendingIfAbandoned(task, abortable);
-    // An inbox can lose a race against this step. So the scope's race detection watches the step, and `reportEnd` tells
-    // it when the step has ended.
-    const reportEnd = scope.races.watch(task, returned);
-    void ended.then(reportEnd);
+    // An inbox that loses a `Promise.race` against this step must not take a message. `races` detects that.
+    const reportEndToRaces = scope.races.watch(task, returned);
+    void ended.then(reportEndToRaces);
     return returned;
   }
 
   /**
-   * The general path: it replays or performs a step, after the journal has been read.
+   * Returns the stored outcome of a step, if this host has read the step records already. A host that only checks the
+   * agent's code against a run (`heldRun.test`) always takes the general path.
+   * @param {Task} task
+   */
+  #recordForFastPath({ scope, name }) {
+    if (!this.#startup.isDone || this.#parts.heldRun.test) return undefined;
+    const record = scope.past.recordOf(name);
+    return record && !scope.past.isCancelled(name) ? record : undefined;
+  }
+
+  /**
+   * Replays a step with only one promise. A run that wakes replays all its steps, and promises are most of that cost.
+   * @param {Task} task
+   * @param {Finished} record
+   */
+  #fastPath(task, record) {
+    const { openSteps } = this.#parts;
+    const { scope } = task;
+    scope.order.call(task.name, task.streams);
+    // The step is open until its turn comes. Meanwhile its scope must wait for it (`replaying`), and the host must not
+    // release the run as one that only waits (`openSteps`).
+    scope.replaying.up();
+    openSteps.beginReplay();
+    /** @type {Promise<unknown>} */
+    const outcome = new Promise((resolve, reject) =>
+      this.#performer.replay(task, record, (isFailure, value) => {
+        if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
+        this.#sharedNames.gotResult();
+        reportEndToRaces();
+        if (isFailure) reject(value);
+        else resolve(value);
+        scope.replaying.down();
+        openSteps.endReplay();
+      }),
+    );
+    const reportEndToRaces = scope.races.watch(task, outcome);
+    return outcome;
+  }
+
+  /**
+   * The general path, after the step records are read.
    * @param {Task} task
    * @param {boolean} isAfterThrow whether the step was called after the code of its scope had thrown
    */
   #replayOrPerform(task, isAfterThrow) {
     const { scope, name, streams } = task;
-    // Tell the replay order about this call. For a new step, it returns what a later host needs to repeat that order.
+    // The start record says where the call stands among the results of its scope, so that a later host can repeat that.
     const positionInOrder = scope.order.call(name, streams);
-    // The fields of the step's start record, if the step is performed now. `late` is the stored name of `isAfterThrow`.
     const beginFields = { late: isAfterThrow || undefined, ...positionInOrder };
     const record = scope.past.recordOf(name);
     // The agent has cancelled this step on an earlier host. An inbox with a signal rejects again, and any other step
@@ -125,46 +133,6 @@ export class StepCalls {
         else resolve(outcome);
       }),
     );
-  }
-
-  /**
-   * Returns the stored outcome of a step, if the journal is read already. A host that only checks the agent's code
-   * against a run (`heldRun.test`) always takes the general path.
-   * @param {Task} task
-   */
-  #recordForFastPath({ scope, name }) {
-    if (!this.#startup.isDone || this.#parts.heldRun.test) return undefined;
-    const record = scope.past.recordOf(name);
-    return record && !scope.past.isCancelled(name) ? record : undefined;
-  }
-
-  /**
-   * The fast path, with only one promise. A run that wakes replays all its steps, and promises are most of that cost.
-   * @param {Task} task
-   * @param {Finished} record
-   */
-  #replayFast(task, record) {
-    const { openSteps } = this.#parts;
-    const { scope } = task;
-    scope.order.call(task.name, task.streams);
-    // The step counts as open until its turn in the replay order comes. The scope counts it so that it can wait for its
-    // own steps, and `openSteps` counts it so that the host does not release the run as one that only waits.
-    scope.replaying.up();
-    openSteps.beginReplay();
-    /** @type {Promise<unknown>} */
-    const outcome = new Promise((resolve, reject) =>
-      this.#performer.replay(task, record, (isFailure, value) => {
-        if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
-        this.#sharedNames.gotResult();
-        reportEnd();
-        if (isFailure) reject(value);
-        else resolve(value);
-        scope.replaying.down();
-        openSteps.endReplay();
-      }),
-    );
-    const reportEnd = scope.races.watch(task, outcome);
-    return outcome;
   }
 }
 

@@ -13,6 +13,7 @@ import { StepTimeout } from "../runtime/step-timeout.js";
 import { Attempt } from "./attempt.js";
 import { endFailedAttempt, subjectOf } from "./failed-attempt.js";
 import { Scope } from "./scope.js";
+import { mustStoreStartFirst } from "./write-ahead-start.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
 
 /**
@@ -29,9 +30,6 @@ import { Scope } from "./scope.js";
  *   steps
  */
 
-/** The log may refuse the start record of a step with a longer name. */
-export const longNameChars = 10_000;
-
 /** Calls the functions of steps, and stores how each attempt ends. */
 export class StepRunner {
   #parts;
@@ -46,14 +44,13 @@ export class StepRunner {
   /**
    * Calls the function of a step until an attempt stores its outcome.
    * @param {Task} task
-   * @param {import("./replay-or-run.js").Start} start `past` has the stored step records, and `begin` the fields of the
-   *   next start record. `origin` is set if the step has first begun in an earlier run
+   * @param {import("./step-starting-point.js").Start} start
    */
-  async perform(task, { past, origin, begin, key: keyOf }) {
+  async perform(task, { past, origin, begin, key: computeKey }) {
     const { name, scope, watch } = task;
     const { drainGate, heldRun, journal, outbox } = this.#parts;
     const { clock } = heldRun;
-    const key = keyOf();
+    const pendingKey = computeKey();
     // Continue where earlier hosts have stopped: `past` has their attempts, and the time of a retry that is due.
     let retryAt = past.untilOf(name, clock);
     let attempt = past.attemptsOf(name) + 1;
@@ -62,14 +59,13 @@ export class StepRunner {
       if (retryAt !== undefined) await this.#delay(task, retryAt);
       // Make one attempt. During a drain (a graceful shutdown), `admit` can leave the attempt to the next host.
       const end = await drainGate.admit(task, async () => {
-        const facts = { key: await key, number: attempt, failures };
+        const facts = { key: await pendingKey, number: attempt, failures };
         scope.throwIfStopped();
-        if (this.#mustWaitForBegin(task, attempt)) {
+        if (mustStoreStartFirst(this.#parts, task, attempt)) {
           await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
         } else {
           outbox.defer(outbox.beginEvent(name, begin));
         }
-        // What the inner scope knows about this step. `watch` tracks the changes of a framework's context object.
         const outer = { parent: scope, name, past, origin, watch, isModelCall: task.streams };
         return this.#attempt(this.#prepare(task, outer, facts));
       });
@@ -98,35 +94,9 @@ export class StepRunner {
   }
 
   /**
-   * Reports whether the start record of a step must be in the log before its function runs.
-   * @param {Task} task
-   * @param {number} attempt
-   */
-  #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
-    const { heldRun, journal, outbox } = this.#parts;
-    // A step that must not be repeated needs the proof that it has begun.
-    if (!repeat) return true;
-    // Without a recently confirmed lease, another host may have the run.
-    if (!heldRun.isConfirmed) return true;
-    // The log may reject this record, and that must show before the function has any effect.
-    if (name.length > longNameChars) return true;
-    // The step may use a model's stored reply. A later host with a changed prompt discards the replies that seem
-    // unused. The start record shows it that this reply must stay.
-    if (scope.order.replies.actsOnReply(name)) return true;
-    // The step may act on a decision, or on an earlier run's tool call. If this run fails, its interrupt opens again,
-    // and the next run needs the record to know that the step has begun.
-    const isToolCallOfOtherRun = callId !== undefined && !journal.toolCalls.ids.has(callId);
-    if (journal.mayResume || isToolCallOfOtherRun) return true;
-    // The step may kill each of its hosts. Without a stored start record, the number of its attempt might never grow.
-    // `leases` counts the leases that the run has had, so more than one means that a host has had it before.
-    const isFirstStepAfterTakeover = heldRun.leases > 1 && !outbox.hasBegun;
-    return attempt > 1 || isFirstStepAfterTakeover;
-  }
-
-  /**
    * Creates the scope, the timeout and the `Attempt` for one call of the function.
    * @param {Task} task
-   * @param {import("./scope.js").Outer} outer
+   * @param {import("./scope.js").Outer} outer what the new scope knows about this step
    * @param {{ key: string, number: number, failures: number }} facts
    * @returns {AttemptState}
    */

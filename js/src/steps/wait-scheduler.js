@@ -2,14 +2,11 @@
 // its host, this file ends those waits: times with one timer, and messages and children with one long poll
 // (wait-polling.js).
 //
-// Several waits can be over at once, for example when a host gets a run that was released to wait. The agent may race
-// them, so they resolve in the order in which they really ended.
-//
 // A `task` is one call of a step. `openSteps` (open-steps.js) is told when each wait begins and ends, because it
 // releases a run in which all steps only wait.
-import { turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
 import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
+import { WaitResolutionOrder } from "./wait-resolution-order.js";
 /** @import { HeldRun, Task, Timer } from "../types.js" */
 /** @import { Child } from "./child-calls.js" */
 
@@ -18,8 +15,7 @@ import { WaitPoller, endOf, needsPolling } from "./wait-polling.js";
  * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
- * @property {boolean} [unheard] it is a call of `run.inbox` that has lost a race, so nobody awaits its message.
- *   inbox-step.js sets it instead of `message`. Queued messages do not end such a wait, but `Waits.wake` does
+ * @property {boolean} [unheard] marks an inbox that has lost a race. It has no `message`, so that it takes none
  */
 
 /**
@@ -38,23 +34,13 @@ const rereadMs = 10_000;
 export class Waits {
   #heldRun;
   #openSteps;
-  #slot;
   /** @type {Set<OpenWait>} */
   #open = new Set();
-  /**
-   * The waits that are over, and that `#resolveInOrder` has not resolved yet.
-   * @type {Array<OpenWait & { end: End }>}
-   */
-  #unresolved = [];
-  /**
-   * The open requests that check whether a wait is over. See `look`.
-   * @type {Set<Promise<unknown>>}
-   */
-  #openChecks = new Set();
   /** @type {Timer | undefined} */
   #timer;
   #timerAt = Infinity;
   #poller;
+  #resolutionOrder;
 
   /**
    * @param {HeldRun} heldRun
@@ -65,7 +51,7 @@ export class Waits {
   constructor(heldRun, halt, openSteps, slot) {
     this.#heldRun = heldRun;
     this.#openSteps = openSteps;
-    this.#slot = slot;
+    this.#resolutionOrder = new WaitResolutionOrder(slot, () => this.lookAtWatched());
     this.#poller = new WaitPoller(
       heldRun,
       () => this.open.filter(needsPolling),
@@ -108,19 +94,22 @@ export class Waits {
   }
 
   /**
-   * Tracks a caller's request that checks whether its wait is over, such as a read of the inbox. Waits that end
-   * meanwhile resolve only after the request, because the caller's wait may have ended first.
+   * Tracks a request with which a step checks whether its wait is over, such as a read of the inbox. No wait resolves
+   * before that request has returned.
    * @template T
    * @param {Promise<T>} check
    */
   look(check) {
-    this.#openChecks.add(check);
-    return check.finally(() => this.#openChecks.delete(check));
+    return this.#resolutionOrder.waitFor(check);
+  }
+
+  /** Asks the cluster once for the messages and children that open waits need, and ends those waits that are over. */
+  lookAtWatched() {
+    return this.#poller.pollOnce();
   }
 
   /**
-   * Ends the wait of a step at once, as if a message had come. For example, the signal of an inbox has aborted, or
-   * somebody awaits an `unheard` inbox again.
+   * Ends the wait of a step early, as if a message had come. An inbox does this when its signal aborts.
    * @param {Task} task
    */
   wake(task) {
@@ -136,46 +125,6 @@ export class Waits {
       open.reject(whyDropped(open.task));
     }
     if (dropped.length > 0) this.readClock();
-  }
-
-  /** @param {OpenWait} open */
-  #close(open) {
-    if (this.#open.delete(open) && needsPolling(open.wait)) this.#poller.restart();
-    this.#openSteps.endWait(open.task);
-  }
-
-  /**
-   * @param {OpenWait} open
-   * @param {End} end
-   */
-  #end(open, end) {
-    this.#close(open);
-    this.#unresolved.push({ ...open, end });
-    // The first wait that is over starts a batch. Those that end meanwhile join it.
-    if (this.#unresolved.length === 1) void this.#resolveInOrder();
-  }
-
-  /** Resolves the waits that are over, in the order in which they have ended. */
-  async #resolveInOrder() {
-    await turn();
-    // An open request may show that another wait has ended earlier.
-    await Promise.allSettled(this.#openChecks);
-    // A message or the end of a child may have come before a deadline that has passed. `lookAtWatched` polls for them.
-    const hasPassedDeadline = this.#unresolved.some(({ end }) => !end.child && !end.message);
-    if (hasPassedDeadline) await this.lookAtWatched();
-    await turn();
-    // The run may have given up its concurrency slot for its children. The agent continues only with a slot.
-    await this.#slot.take();
-    const earliestFirst = this.#unresolved.splice(0).sort((a, b) => a.end.at - b.end.at);
-    for (const { task, end, resolve, reject } of earliestFirst) {
-      if (isDropped(task)) reject(whyDropped(task));
-      else resolve(end);
-    }
-  }
-
-  /** Polls once for the messages and children that open waits need, so that a deadline does not wrongly beat them. */
-  lookAtWatched() {
-    return this.#poller.pollOnce();
   }
 
   /** Ends the waits whose time has come, and sets the timer for the next one. */
@@ -207,6 +156,26 @@ export class Waits {
       else if (message && open.wait.message) this.#end(open, { at: 0, message });
     }
     this.readClock();
+  }
+
+  /**
+   * Ends a wait that is over. Its promise settles later, in order with the others that are over.
+   * @param {OpenWait} open
+   * @param {End} end
+   */
+  #end(open, end) {
+    this.#close(open);
+    const { task, resolve, reject } = open;
+    this.#resolutionOrder.add(end, () => {
+      if (isDropped(task)) reject(whyDropped(task));
+      else resolve(end);
+    });
+  }
+
+  /** @param {OpenWait} open */
+  #close(open) {
+    if (this.#open.delete(open) && needsPolling(open.wait)) this.#poller.restart();
+    this.#openSteps.endWait(open.task);
   }
 }
 

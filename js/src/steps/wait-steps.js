@@ -50,7 +50,8 @@ export class WaitSteps {
    * Waits, stores the outcome, and returns its record.
    * @param {Task} task
    * @param {Awaited} awaited
-   * @param {import("./replay-or-run.js").Start} start `begin` has the start record's fields, and `key` computes the
+   * @param {import("./step-starting-point.js").Start} start `begin` has the start record's fields, and `key` computes
+   *   the
    *   step's idempotency key
    * @returns {Promise<Finished>}
    */

@@ -1,6 +1,6 @@
-// When a person has approved a tool call, a new run resumes TanStack's `chat`, which looks for that call in its
-// messages and executes it. A frontend can have changed those messages. This file makes sure that `chat` finds exactly
-// the call that the person saw, and tracks whether `chat` has executed it.
+// A person approves the tool call c1, `pay({ euros: 5 })`. A new run resumes TanStack's `chat`, which looks for c1 in
+// its messages and executes it. But a frontend can have changed those messages: c1 may now pay 500 euros, or appear
+// twice. This file makes sure that `chat` finds exactly the call that the person saw.
 //
 // TanStack has two forms of messages. Model messages have `toolCalls`, and UI messages have `parts`.
 import { tryParseJson } from "../json.js";
@@ -17,37 +17,13 @@ export const idInChatOf = ({ toolCallId, metadata }) =>
   metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
 
 /**
- * Finds the newest tool call with an id. Models can reuse ids, so older calls can have it, too. The newest call can
- * also appear several times, if a frontend has posted it again. Each appearance is a *copy*. It returns:
- *
- *   - `olderEnd`: the index of the last message that belongs to such an older call, or -1
- *   - `firstCopy`: the first copy of the call after that index
- *   - `result`: the result of the call, if it has one
- *   - `callOf`: a function that finds the call in a message
- * @param {any[]} messages
- * @param {string} id
- */
-function locate(messages, id) {
-  const callOf = (/** @type {Json} */ { toolCalls, parts = toolCalls }) =>
-    parts?.find((/** @type {Json} */ part) => part.id === id);
-  const resultOf = (/** @type {Json} */ message) =>
-    (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
-  const lastCallAt = messages.findLastIndex(callOf);
-  // A result before the last copy of the call must belong to an older call with the same id.
-  const olderEnd = messages.slice(0, lastCallAt).findLastIndex(resultOf);
-  const newer = messages.slice(olderEnd + 1);
-  const firstCopy = newer.map(callOf).find(Boolean);
-  return { callOf, olderEnd, firstCopy, result: newer.map(resultOf).findLast(Boolean) };
-}
-
-/**
  * Throws if a program's messages change a call that `chat` would execute.
  * @param {ApprovedCalls} approved the run's checker of approved calls
  * @param {ApprovedCall} call
  * @param {any[]} messages
  */
 export function checkGivenCall(approved, call, messages) {
-  const { firstCopy, result } = locate(messages, idInChatOf(call.interrupt));
+  const { firstCopy, result } = findNewestCall(messages, idInChatOf(call.interrupt));
   // In model messages, an approval is a result with `pendingExecution`.
   const hasRealResult = result && !tryParseJson(result.content)?.pendingExecution;
   // `chat` executes neither a call that is missing nor one that has its result, so there is nothing to check.
@@ -70,9 +46,9 @@ export function checkGivenCall(approved, call, messages) {
 export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
   const id = idInChatOf(interrupt);
   const shown = { name, arguments: args };
-  const { callOf, olderEnd, firstCopy } = locate(messages, id);
+  const { olderEnd, firstCopy } = findNewestCall(messages, id);
   return messages.flatMap((message, at) => {
-    if (at <= olderEnd || !callOf(message)) return [message];
+    if (at <= olderEnd || !callWithId(message, id)) return [message];
     const field = message.parts ? "parts" : "toolCalls";
     const restored = message.parts ? { ...firstCopy, ...shown } : { ...firstCopy, function: shown };
     // Restore the first copy of the call, and remove all other copies. A message that is then empty is dropped.
@@ -85,47 +61,27 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 }
 
 /**
- * Returns middleware that tracks the approved calls, so that the run notices if `chat` skips one. A call is expected to
- * run if `chat` has its tool or its decision. It is settled when `chat` has executed it, or has left it to the browser
- * or to other middleware. The caller must call `ended` after `chat` has returned.
- * @param {ApprovedCalls} approved the run's checker of approved calls
- * @param {ApprovedCall[]} calls all calls that the run has approved
- * @param {ApprovedCall[]} resumed the part of `calls` whose decisions this call of `chat` gets
- * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
+ * Finds the newest tool call with an id. Take messages with: call c1, result c1, call c1, call c1. The model has reused
+ * the id, so the first two belong to an older call. The last two are *copies* of the newest call, which a frontend has
+ * posted again.
+ * @param {any[]} messages
+ * @param {string} id
+ * @returns {{ olderEnd: number, firstCopy: any, result: any }} `olderEnd` is the index of the last message of an older
+ *   call, or -1. `result` is that of the newest call, if it has one
  */
-export function approvalTracker(approved, calls, resumed, given = []) {
-  // The calls that `chat` can still settle: all resumed calls until its first model call, and none after that.
-  let open = resumed;
-  // `approved.expect` makes the run fail at its end if the call was not executed. `settle` exempts a call from that.
-  const expect = (/** @type {Json[]} */ tools) => {
-    for (const call of calls)
-      if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
-  };
-  expect(given);
-  const settle = (/** @type {ApprovedCall[]} */ finished) => finished.forEach(({ id }) => approved.settled.add(id));
-  return {
-    name: "runlog-approvals",
-    /**
-     * Stops tracking at the first model call, because from then on the same id would mean a new tool call.
-     * @param {Json} context
-     * @param {Json} config
-     */
-    onConfig({ phase }, { tools }) {
-      expect(tools);
-      if (phase === "beforeModel") open = [];
-    },
-    /**
-     * @param {unknown} _
-     * @param {{ results: Json[] }} phase
-     */
-    onToolPhaseComplete(_, { results }) {
-      const resultIds = results.map(({ toolCallId }) => toolCallId);
-      settle(open.filter(({ interrupt }) => resultIds.includes(idInChatOf(interrupt))));
-    },
-    /**
-     * If `chat` has ended without an error before its first model call, this settles all resumed calls. Middleware or
-     * an interrupt has then ended it on purpose. After a model call, `open` is empty, and this does nothing.
-     */
-    ended: () => settle(open),
-  };
+function findNewestCall(messages, id) {
+  const callOf = (/** @type {Json} */ message) => callWithId(message, id);
+  const resultOf = (/** @type {Json} */ message) =>
+    (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
+  const lastCallAt = messages.findLastIndex(callOf);
+  const olderEnd = messages.slice(0, lastCallAt).findLastIndex(resultOf);
+  const newer = messages.slice(olderEnd + 1);
+  const firstCopy = newer.map(callOf).find(Boolean);
+  return { olderEnd, firstCopy, result: newer.map(resultOf).findLast(Boolean) };
 }
+
+/**
+ * @param {Json} message in either form
+ * @param {string} id
+ */
+const callWithId = ({ toolCalls, parts = toolCalls }, id) => parts?.find((/** @type {Json} */ part) => part.id === id);

@@ -5,22 +5,13 @@
 // the step is what the adapter sends. The conversation gets what `chat` yields after its middleware.
 import { markOf } from "../conversation/prompt-attachment-hashes.js";
 import { digest } from "../platform/digest.js";
-import { withTexts } from "../records/text-deduplication.js";
-import { StepFailed } from "../steps/errors.js";
 import { errorOf, failureIfIncomplete, isEnd, untilAborted, usageOf } from "./adapter-stream.js";
+import { beginModelStep } from "./open-model-step.js";
 import { callIdCorrector, withNumberedCalls } from "./provider-call-ids.js";
 import { ReplyRecorder } from "./reply-recorder.js";
 import { recordChunk, splitDeltas } from "./delta-merging.js";
 /** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
-/** @import { Attempt } from "../types.js" */
-
-/**
- * @typedef {Object} OpenStep a step that stays open while `chat` pulls the chunks of the reply. `end` and `fail` finish
- *   it, and resolve when its record is stored
- * @property {Attempt} attempt
- * @property {(chunks: any[]) => Promise<unknown>} end
- * @property {(error: unknown) => Promise<unknown>} fail
- */
+/** @import { OpenStep } from "./open-model-step.js" */
 
 /**
  * Makes each call of a model a step. The result of the step is what the adapter has sent.
@@ -79,33 +70,14 @@ export class ModelCalls {
    * @param {any} options
    */
   async *#call(adapter, options) {
-    const step = await this.#begin(adapter);
+    const storedOrOpen = await beginModelStep(this.#steps, adapter);
     this.isReadingReply = true;
     try {
-      // An array is the stored reply of an earlier host. Its deltas were merged for storing, and are split again here.
-      yield* Array.isArray(step) ? step.flatMap(splitDeltas) : this.#callProvider(adapter, options, step);
+      // The deltas of stored chunks were merged to save space.
+      if (Array.isArray(storedOrOpen)) yield* storedOrOpen.flatMap(splitDeltas);
+      else yield* this.#callProvider(adapter, options, storedOrOpen);
     } finally {
       this.isReadingReply = false;
-    }
-  }
-
-  /**
-   * Begins the step of a model call. It returns the stored chunks if an earlier host has finished that step. Otherwise
-   * it returns the open step, which the caller must end.
-   * @param {any} adapter
-   * @returns {Promise<any[] | OpenStep>}
-   */
-  async #begin(adapter) {
-    const { signal } = this.#steps;
-    for (;;) {
-      signal.throwIfAborted();
-      try {
-        return await openStep(this.#steps, adapter, signal);
-      } catch (error) {
-        // This model call has failed on an earlier host, and its step replays that failure. The loop goes on with the
-        // next model step, which is the call that `chat` made after the failure, or a new one.
-        if (!(error instanceof StepFailed)) throw error;
-      }
     }
   }
 
@@ -121,8 +93,7 @@ export class ModelCalls {
     this.#recorder = recorder;
     this.hasRun = true;
     attempt.usage = usageOf(adapter);
-    // The "mark" is a set of fields that name the prompt's attachments. `endStep` stores it, and later runs learn from
-    // it which attachments the model accepts.
+    // These fields name the attachments of the prompt. From them, later runs learn which ones the model accepts.
     attempt.mark = await markOf(options.messages, adapter.model);
     /** @type {any[]} */
     const chunks = [];
@@ -160,44 +131,6 @@ export class ModelCalls {
 }
 
 /**
- * Starts the step of a model call. A step normally ends when its function returns, but `chat` reads the reply outside
- * that function. So the function returns a promise that stays open, and an OpenStep hands out the means to settle it.
- * If an earlier host has finished the step, the function is not called, and the result is the stored chunks.
- * @param {LoopSteps} steps
- * @param {any} adapter
- * @param {AbortSignal} signal
- * @returns {Promise<any[] | OpenStep>}
- */
-function openStep(steps, adapter, signal) {
-  return new Promise((resolve, reject) => {
-    const stayOpen = (/** @type {Attempt} */ attempt) =>
-      new Promise((succeed, fail) => {
-        resolve({
-          attempt,
-          end(chunks) {
-            // If the record would be too large, `fitted` replaces long texts with references to the step's events.
-            succeed(attempt.fitted(chunks));
-            return stored;
-          },
-          fail(error) {
-            fail(error);
-            return stored.catch(() => {});
-          },
-        });
-      });
-    /** @type {Promise<any[]>} */
-    const stored = steps.model(stayOpen, {
-      streams: true, // code outside the step sees its progress
-      pulled: true, // the step advances only while `chat` reads
-      recall: withTexts, // restores the texts that `fitted` has replaced
-      endsWith: signal,
-      usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)),
-    });
-    stored.then(resolve, reject);
-  });
-}
-
-/**
  * Ends the step of a model call with its chunks or its failure. It resolves when the record is stored.
  * @param {OpenStep} step
  * @param {ReplyRecorder} recorder
@@ -206,7 +139,7 @@ function openStep(steps, adapter, signal) {
  */
 function endStep({ attempt, end, fail }, recorder, chunks, failure) {
   if (!failure) recorder.end(chunks.findLast(isEnd));
-  // The stored value is a list of chunks, so its first chunk carries the mark.
+  // The stored value is a list of chunks, so the fields about the attachments go into the first one.
   Object.assign(chunks[0] ?? {}, attempt.mark);
   return failure ? fail(failure.error) : end(chunks);
 }

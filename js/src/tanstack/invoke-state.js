@@ -1,16 +1,12 @@
-// The state of one `invoke`, the adapter's function that runs TanStack's `chat` with steps. `chat` calls the model and
-// its tools in a loop, and durable-model.js and durable-tools.js make each of those calls a step. This file reads the
-// chunks (AG-UI events) that `chat` yields, and stores each with the right step. So the log has what the middleware of
-// `chat` lets through, and nothing else.
-//
-// `#steps.step` runs a step of that loop, and throws if the loop has failed before this point on an earlier host.
-// `#steps.scope` is the code around the loop: the agent, or the function of a step. Its `step` has no such check.
-import { isApprovedBy, isRestricted, withNeeds } from "../conversation/interrupts-and-decisions.js";
+// The state of one `invoke`, which runs TanStack's agent loop, `chat`, with steps. It reads the chunks (AG-UI events)
+// that `chat` yields, and stores each with the right step. So the log has only what the middleware of `chat` lets
+// through.
+import { withNeeds } from "../conversation/interrupts-and-decisions.js";
 import { resultEvent } from "../events.js";
 import { errorOf } from "./adapter-stream.js";
 import { ModelCalls } from "./durable-model.js";
 import { ToolCalls } from "./durable-tools.js";
-import { interruptedCalls } from "./interrupted-call-ids.js";
+import { approvalCheck } from "./restricted-approvals.js";
 import { withPartsMark } from "./to-tanstack-messages.js";
 /** @import { LoopSteps } from "../steps/agent-loop-steps.js" */
 /** @import { History, Json } from "../types.js" */
@@ -53,30 +49,19 @@ export class InvokeState {
   }
 
   /**
-   * Sets who may approve calls. `chat` also accepts approvals that it finds in the messages, and a frontend can write
-   * those. So a tool with a restricted approval checks the log's interrupts before it runs.
+   * Sets who may approve calls: those that this run executes, and those for which it raises an interrupt.
    * @param {"write" | undefined} needs
    * @param {History["interrupts"]} interrupts
    * @param {string} runId
    */
   restrictApprovals(needs, interrupts, runId) {
     this.#approverNeeds = needs;
-    this.tools.isApproved = (id, toolName) => {
-      // A tool call can have two ids, because the transcript renames a call if the model has used its id before.
-      const relevantInterrupts = interrupts.filter((entry) =>
-        interruptedCalls([entry]).some(({ idInChat, idInTranscript }) => idInChat === id || idInTranscript === id),
-      );
-      // Without a restriction, `chat` decides alone. With one, only a decision in this run's `resume` counts, because
-      // the cluster has checked who sent that.
-      if (!needs && !relevantInterrupts.some(({ interrupt }) => isRestricted(interrupt))) return true;
-      return relevantInterrupts.some(
-        (entry) => isApprovedBy(entry, runId) && entry.interrupt.metadata?.toolName === toolName,
-      );
-    };
+    this.tools.isApproved = approvalCheck(needs, interrupts, runId);
   }
 
   /**
-   * Stores and returns the results of denied tool calls, which never run.
+   * Stores and returns the results of denied tool calls, which never run. This happens before the loop, so these are
+   * steps of the scope around it.
    * @param {string[]} ids
    */
   async deny(ids) {
@@ -103,24 +88,23 @@ export class InvokeState {
   }
 
   /**
-   * Stores a chunk that `chat` has yielded: with the step of the current model call, as a step of its own if it is a
-   * tool result, or else as a plain event. Other chunks of tool calls are dropped outside a model's reply.
+   * Stores a chunk that `chat` has yielded, unless the log has its content already.
    * @param {any} chunk
    */
   async #handleChunk(chunk) {
-    const { type, toolCallId } = chunk;
+    const { type } = chunk;
     this.#trackOutcome(chunk);
     if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
     if (this.model.isReadingReply) {
       this.#addToReply(chunk);
     } else if (type === "TOOL_CALL_RESULT") {
+      const { toolCallId } = chunk;
       const approverEdit = this.tools.edits.get(toolCallId) ?? [];
       const events = [...approverEdit, resultOf(chunk)];
-      // `idsWithResult` has the tool calls whose result is in the log already. `ToolCalls` adds to it, too.
-      if (!this.tools.idsWithResult.has(toolCallId))
-        await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
+      if (this.tools.idsWithResult.has(toolCallId)) return; // the step of the tool or of the model has stored it
+      await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#isReplaying) {
-      this.#steps.scope.stream(chunk);
+      this.#steps.scope.stream(chunk); // it belongs to no step. Tool calls count only inside a model's reply
     }
   }
 

@@ -4,7 +4,8 @@
 // TanStack does not save the unfinished reply of a run that was stopped or lost. `loadThread` adds it from the run's
 // log, until a save supersedes it. That save and all later ones name the run in their field `replaces`.
 import { SavedThreads, planSave, textsOf } from "./message-saves.js";
-import { lastRun, mergeUnsavedMessages, unsavedMessages } from "./unsaved-reply-recovery.js";
+import { mergeUnsavedMessages } from "./unsaved-reply-merge.js";
+import { lastRun, unsavedMessages } from "./unsaved-reply-recovery.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**

@@ -1,13 +1,14 @@
 // A run that resumes interrupts has a decision for each of them, and TanStack's `chat` gets those as its option
-// `resume`. But the thread can have moved on: a call has its result already, or the user has sent a new message or
-// replaced the turn. This file reads the history to find out which decisions still apply, and which approved calls may
-// run.
-//
-// A decision "closes" an interrupt if it denies or cancels it. An interrupt is "settled" if its tool call has a result.
+// `resume`. But the thread can have moved on since the interrupt. For example, a run cancels the approval of the tool
+// call c1. That decision no longer applies if:
+// - c1 has its result already,
+// - the user has sent a new message, so that the adapter denies c1 itself, or
+// - the user has edited the turn of c1, so that this branch lacks the call.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
 import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
 /** @import { History, Json, Steps } from "../types.js" */
+/** @import { ApprovedCall } from "../steps/approved-call-checks.js" */
 
 /**
  * @typedef {Object} Resume what `chat` gets to resume interrupts
@@ -27,19 +28,26 @@ import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
  */
 export function planResume({ resume, parentRunId }, { history, passedOver, runId, usesHistory }) {
   const stillApplies = (/** @type {any} */ decision) => {
-    if (isSettled(history, decision.interruptId)) return false;
+    if (callHasResult(history, decision.interruptId)) return false;
     if (passedOver.some(({ interruptId }) => interruptId === decision.interruptId)) return false;
-    // If the user has replaced the interrupt's turn, the history lacks its call. So there is nothing left to close.
-    return !usesHistory || !closesOtherBranch(history.interrupts, decision);
+    const isOnReplacedTurn = usesHistory && closesOtherBranch(history.interrupts, decision);
+    return !isOnReplacedTurn;
   };
   const decisions = resume?.filter(stillApplies);
-  // Do not call `chat` if no decision is left, and the run has only closed older interrupts. For example, turns 1 and 2
-  // each wait for an approval, and the run only cancels that of turn 1. `chat` would raise the interrupt of turn 2
-  // again, and so replace the one that an approver sees.
+  // Turns 1 and 2 each wait for an approval, and the run only cancels that of turn 1. Then `chat` must not run: it
+  // would raise the interrupt of turn 2 again, and so replace the one that an approver sees.
   if (usesHistory && decisions?.length === 0 && onlyClosesOlder(history, runId, resume)) return undefined;
   const firstResumed = history.interrupts.find(({ interruptId }) => interruptId === decisions?.[0]?.interruptId);
   return { decisions, parentRunId: parentRunId ?? firstResumed?.runId };
 }
+
+/**
+ * Returns the decision on an approved call.
+ * @param {ApprovedCall} call
+ * @param {any[] | undefined} decisions
+ */
+export const decisionOn = ({ interrupt }, decisions) =>
+  decisions?.find(({ interruptId }) => interruptId === interrupt.id);
 
 /**
  * Returns the interrupts that the user has passed over by sending a new message: they are cancelled, and their tool
@@ -75,9 +83,10 @@ export async function approvedCallsOf(steps, history, runId, { messages }) {
     { isRequest: ({ metadata }) => metadata?.kind === "approval" },
   );
   for (const call of calls) {
-    // `isClosed` is about the call, not its interrupt: the history lacks the call, or has a denial as its result. The
-    // program's own messages can supply a missing call, but they cannot undo a result. `reject` fails the run.
-    if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
+    // `isClosed`: the history lacks the call, or has a result for it. A program's own messages can supply a missing
+    // call, but they cannot undo a result.
+    const cannotRun = call.isClosed && (!messages || callHasResult(history, call.interrupt.id));
+    if (cannotRun) throw steps.approved.reject(call);
     // The program's messages must have the call as it was approved, or `checkGivenCall` throws. That no longer matters
     // if this run has executed the call already.
     if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
@@ -90,9 +99,9 @@ export async function approvedCallsOf(steps, history, runId, { messages }) {
  * @param {History} history
  * @param {string} id of the interrupt
  */
-function isSettled({ messages, interrupts }, id) {
+function callHasResult({ messages, interrupts }, id) {
   const { toolCallId, metadata } = interrupts.find(({ interruptId }) => interruptId === id)?.interrupt ?? {};
-  // The result of a tool that runs in the browser (`client_tool`) does not settle its interrupt.
+  // The interrupt of a tool that runs in the browser (`client_tool`) is no approval, so its result does not count.
   if (toolCallId === undefined || metadata?.kind === "client_tool") return false;
   const call = callIn(messages, toolCallId);
   return call !== undefined && messages.some((message) => message.toolCallId === call.id);

@@ -1,55 +1,15 @@
-// Implements the store `runs` of TanStack AI's persistence. TanStack keeps a record of each run, with fields such as
-// `status` and `startedAt`. Here that record is the field `tanstack` in the metadata of runlog's run. In this file,
-// "record" always means TanStack's record, and "run" means runlog's run.
+// Implements the store `runs` of TanStack AI's persistence. It keeps TanStack's *record* of a run, with fields such as
+// `status` and `startedAt`, in the metadata of runlog's *run*.
 //
-// A run can end without TanStack updating its record, for example if its host dies. So the status of an ended run comes
-// from the log, unless this store has ended the run itself and has set the flag `tanstackEnded`.
+// The store creates a missing run with a lease, so the cluster ends it if this host dies. Such a held run is *idle*
+// until other code of this process takes it to write its events. If none does, the store must also end the run.
 import { rowsOf } from "../cluster/paginated-lists.js";
 import { runPath } from "../cluster/api-paths.js";
 import { hasCode } from "../errors.js";
 import { dropHeldRun, findHeldRun } from "../lease/held-run-registry.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
+import { recordOf, toMetadata } from "./run-record.js";
 /** @import { Client, HeldRun, RunInfo } from "../types.js" */
-
-/**
- * Converts the fields of a record into metadata. Each value becomes JSON text, so that a PATCH replaces it. A PATCH
- * would merge an object with the old value.
- * @param {Record<string, unknown>} fields
- */
-const toMetadata = (fields) =>
-  Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]),
-  );
-
-/** For each status with which a run can end, the status of its record. */
-const endings = /** @type {Record<string, string>} */ ({
-  completed: "completed",
-  cancelled: "aborted",
-  failed: "failed",
-  lost: "failed",
-  waiting: "interrupted",
-});
-
-/**
- * Returns TanStack's record of a run, or null if TanStack has not seen the run.
- * @param {RunInfo | null} run
- * @returns {any}
- */
-function recordOf(run) {
-  const fields = run?.metadata?.tanstack;
-  if (!run || !fields) return null;
-  /** @type {any} */
-  const record = { runId: run.runId, threadId: run.threadId };
-  for (const [name, text] of Object.entries(fields)) record[name] = JSON.parse(text);
-  if (!run.ended || run.metadata?.tanstackEnded) return record;
-  record.status = endings[run.status] ?? record.status;
-  // The run has ended without TanStack, so make the other fields fit its status. An interrupted run is not finished.
-  if (record.status === "interrupted") delete record.finishedAt;
-  else record.finishedAt ??= run.endedAt;
-  if (run.status === "lost") record.error = { message: "the host of this run was lost", code: "host_lost" };
-  else if (record.status !== "failed") delete record.error;
-  return record;
-}
 
 /**
  * Keeps TanStack's records of runs in the runs themselves.
@@ -72,8 +32,6 @@ export function runStore(log) {
       let run = await log.run(runId);
       if (!run) {
         try {
-          // Create the run with a lease, so the cluster ends it if this host dies. The held run's `use` is "idle" until
-          // other code takes it, for example to write its events.
           await log._leases.acquire(
             tenant.sent({ runId, threadId, parentRunId: fields.parentRunId, metadata: { tanstack } }),
             "idle",
@@ -133,28 +91,40 @@ async function listRecords(log, filter) {
 
 /**
  * Decides which fields an update writes into the record, and whether this store must end the run. Usually it writes all
- * fields, and ends nothing. Only a final status for an open run needs more, which depends on who holds the lease.
+ * Decides which fields an update writes into the record, and whether this store must end the run.
  * @param {Client} log
  * @param {string} runId
  * @param {RunInfo} run
  * @param {any} fields
- * @returns {{ changes: Record<string, unknown>, runToEnd?: HeldRun }} `runToEnd` is set if this process holds the run,
- *   and nothing writes its events
+ * @returns {{ changes: Record<string, unknown>, runToEnd?: HeldRun }}
  */
 function planUpdate(log, runId, run, fields) {
   const endsOpenRun = fields.status && fields.status !== "running" && !run.ended;
   if (!endsOpenRun) return { changes: fields };
   const heldRun = findHeldRun(log._tenant.inCluster(runId), run.lease?.holder);
-  // `heldRun` exists if this process has the lease. The lease counts as this store's if its own client renews it
-  // (`keeper`), or if several clients of the process have acquired the run (`shared`). The store then ends an idle run.
-  // Any other run is left to the code that uses it.
-  if (heldRun && (heldRun.keeper === log._leases || heldRun.shared))
+  if (heldRun && isHeldFor(log, heldRun)) {
+    // A run that is not idle is ended by the code that writes its events.
     return { changes: fields, runToEnd: heldRun.use === "idle" ? heldRun : undefined };
-  // No host holds the lease, so the final status contradicts nobody.
-  if (run.lease?.state !== "held") return { changes: fields };
-  // Another host has taken the run over. This host must not end it, so it drops the fields about the end.
-  const { status: _status, finishedAt: _finishedAt, error: _error, ...changes } = fields;
-  return { changes };
+  }
+  const hasOtherHost = run.lease?.state === "held";
+  return { changes: hasOtherHost ? withoutEnd(fields) : fields };
+}
+
+/**
+ * Reports whether a lease of this process counts as that of a client: the client renews it, or several clients have
+ * acquired the run together.
+ * @param {Client} log
+ * @param {HeldRun} heldRun
+ */
+const isHeldFor = (log, heldRun) => heldRun.keeper === log._leases || heldRun.shared;
+
+/**
+ * Drops the fields about the end of a run. After a takeover, only the new host may set them.
+ * @param {any} fields
+ */
+function withoutEnd(fields) {
+  const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;
+  return others;
 }
 
 /**

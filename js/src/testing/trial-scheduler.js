@@ -1,10 +1,13 @@
 // A crash test executes an agent many times, and these trials run concurrently on one node. An agent may sleep for
 // days, so the test *skips* time: it moves the node's clock forward. All trials share that clock. So this file polls
-// them, and skips only when each of them is idle, which means that it only waits for some time to come.
+// them, and skips only when each of them is *idle*, which means that it only waits for some time to come.
+//
+// If trial A sleeps for 1 h and trial B for 8 h, one skip of 8 h wakes both. But if A also has a timeout after 2 h, the
+// skip is only 1 h, so that A sees its waits end in their real order.
 import { pause } from "../platform/timers.js";
 import { advanceClock, longestSkipMs } from "./test-cluster.js";
 import { reportOf } from "./trial-report.js";
-/** @import { Trial } from "./trial.js" */
+/** @import { IdleState, Trial } from "./trial.js" */
 
 /**
  * @typedef {{ report: import("./trial-report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending how a
@@ -20,12 +23,9 @@ const longestPollMs = 50;
  * A trial can look stuck although it is not: a run that waits for its caller or for a limit becomes ready with a delay.
  * So a trial with open runs and nothing due counts as stuck only after this time.
  */
-const settleMs = 250;
+const stuckAfterMs = 250;
 
-/**
- * Runs trials side by side on one cluster. It skips time only while all of them are idle. If a trial waits for several
- * times, it never skips beyond the first. So each trial sees its waits end in their real order.
- */
+/** Runs trials side by side on one cluster. */
 export class TrialScheduler {
   #url;
   #timeoutMs;
@@ -95,31 +95,56 @@ export class TrialScheduler {
   async #round() {
     const began = performance.now();
     const trials = [...this.#running];
-    // `trial.changes` counts all that happens in a trial. The number of trials is added to notice starts and ends.
+    // A sum that changes when anything happens in a trial, or when one starts or ends.
     const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size);
     const before = changes();
-    const states = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
-    const idleStates = states.flatMap((idle) => idle ?? []);
-    // Skip only if all of this holds: no trial is starting or stopping, the poll has found each trial idle, the number
-    // of trials is unchanged, and nothing has happened in any trial since its poll.
-    const skips =
-      this.#startingOrStopping === 0 &&
-      idleStates.length === trials.length &&
-      trials.length === this.#running.size &&
-      trials.every(([trial]) => trial.isStillIdle);
+    const idleStates = await Promise.all(trials.map(([trial]) => this.#poll(trial)));
+    const skips = idleStates.every((idle) => idle !== undefined) && this.#isQuietSince(trials);
     if (skips) {
-      this.#skip = this.#skipTo(skipTargetOf(idleStates));
+      this.#skip = this.#skipTo(skipTargetOf(/** @type {IdleState[]} */ (idleStates)));
       await this.#skip;
     } else {
       await pause(this.#pollMs);
     }
     // Back off while nothing happens.
     this.#pollMs = changes() === before ? Math.min(1.2 * this.#pollMs, longestPollMs) : shortestPollMs;
-    // Charge the round to the timeout of each trial, except one that was only idle while it waited for the others.
     for (const [at, [trial, running]] of trials.entries()) {
-      if (skips || states[at] === undefined) running.leftMs -= performance.now() - began;
+      const hasWaitedForOthers = !skips && idleStates[at] !== undefined;
+      if (!hasWaitedForOthers) running.leftMs -= performance.now() - began;
       this.#endIfTimedOut(trial, running);
     }
+  }
+
+  /**
+   * Polls one trial, and returns its idle state if a skip can wake it. A trial in which nothing is due is ended.
+   * @param {Trial} trial
+   * @returns {Promise<IdleState | undefined>}
+   */
+  async #poll(trial) {
+    const idle = await trial.idleState(this.#aheadMs);
+    if (!idle) return undefined; // it works
+    if (idle.dueAt < Infinity) return idle;
+    const mayStillWake = idle.runs.some(({ ended }) => !ended) && performance.now() < idle.since + stuckAfterMs;
+    if (mayStillWake) return undefined;
+    const obstacle = trial.obstacle(idle.runs);
+    this.#end(trial, obstacle ? { obstacle } : reportOf(trial, idle.runs).then((report) => ({ report })));
+    return undefined;
+  }
+
+  /**
+   * Reports whether nothing has happened since the poll of these trials.
+   * @param {Array<[Trial, Running]>} polled
+   */
+  #isQuietSince(polled) {
+    if (this.#startingOrStopping !== 0 || polled.length !== this.#running.size) return false;
+    return polled.every(([trial]) => trial.isStillIdle);
+  }
+
+  /** @param {number} dueAt the time to skip to, on the scale of `performance.now` */
+  async #skipTo(dueAt) {
+    const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
+    this.#aheadMs = (await advanceClock(this.#url, ms)) - performance.now();
+    for (const trial of this.#running.keys()) trial.discardIdleState();
   }
 
   /**
@@ -131,29 +156,6 @@ export class TrialScheduler {
     const { openSteps } = trial.hosts;
     const where = openSteps.length > 0 ? `in the step ${openSteps.join(", ")}` : "outside steps";
     this.#end(trial, { obstacle: `It still works after ${this.#timeoutMs / 1000} s, ${where}.` });
-  }
-
-  /**
-   * Polls one trial, and ends it if it is over or stuck. If the trial is idle until some time, this returns its idle
-   * state. It returns undefined in all other cases: the trial works, or it looks stuck but `settleMs` has not passed,
-   * or it has just been ended.
-   * @param {Trial} trial
-   */
-  async #poll(trial) {
-    const idle = await trial.idleState(this.#aheadMs);
-    // `dueAt` is when the trial's first sleep or timeout ends. With Infinity, nothing is due, so it is over or stuck.
-    if (!idle || idle.dueAt < Infinity) return idle;
-    if (idle.runs.some(({ ended }) => !ended) && performance.now() < idle.since + settleMs) return undefined;
-    const obstacle = trial.obstacle(idle.runs);
-    this.#end(trial, obstacle ? { obstacle } : reportOf(trial, idle.runs).then((report) => ({ report })));
-  }
-
-  /** @param {number} dueAt the time to skip to, on the scale of `performance.now` */
-  async #skipTo(dueAt) {
-    const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
-    this.#aheadMs = (await advanceClock(this.#url, ms)) - performance.now();
-    // `skipped` makes each trial discard its cached idle state.
-    for (const trial of this.#running.keys()) trial.skipped();
   }
 
   /**
@@ -169,11 +171,10 @@ export class TrialScheduler {
 /**
  * Returns the time to skip to: far enough to wake all trials, but not beyond the first time of a trial that waits for
  * several.
- * @param {import("./trial.js").IdleState[]} idleStates
+ * @param {IdleState[]} idleStates
  */
 function skipTargetOf(idleStates) {
   const lastDueAt = Math.max(...idleStates.map(({ dueAt }) => dueAt));
-  // `hasRace` says that a trial has something else due after its `dueAt`.
-  const racesDueAt = idleStates.filter(({ hasRace }) => hasRace).map(({ dueAt }) => dueAt);
-  return Math.min(lastDueAt, ...racesDueAt);
+  const limits = idleStates.filter(({ hasLaterWait }) => hasLaterWait).map(({ dueAt }) => dueAt);
+  return Math.min(lastDueAt, ...limits);
 }

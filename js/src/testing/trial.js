@@ -1,5 +1,5 @@
-// A crash test executes an agent many times, and each execution is a trial. A trial serves the agent on simulated hosts
-// (trial-hosts.js), the first of which may die at one chosen point.
+// A crash test executes an agent many times, and each execution is a trial. One real client serves the runs of a trial.
+// It hands each of them to the living one of the trial's simulated hosts, the first of which may die at a chosen point.
 //
 // The scheduler of the test *skips* sleeps, by moving the node's clock forward. It may do so only while the trial is
 // idle, so a trial also tells it whether anything can still happen without a skip.
@@ -22,19 +22,23 @@ import { directFetch } from "./unmocked-fetch.js";
  * @typedef {Object} IdleState the state of an idle trial: nothing happens in it before some time has passed
  * @property {number} dueAt when the first sleep or timeout ends, as `performance.now` gives it. A skip outdates it.
  *   It is Infinity if nothing will happen
- * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
+ * @property {boolean} hasLaterWait whether another sleep or timeout ends after that one
  * @property {RunInfo[]} runs the oldest first
  * @property {number} since when the trial was found idle, as `performance.now` gives it
  * @property {number} changes the number of the trial's changes at that time
  */
 
+/** The longest lease that a node grants. */
+const leaseMs = 600_000;
+/** The children have names, and are served under them. The tested agent has none. */
+const testedAgent = undefined;
 const childUsage = "To report the effects of children, write agents: (effect) => ({ name: async (run) => { … } })";
 
 /** One run of the agent with its decisions and children, and with at most one crash. */
 export class Trial {
   #subject;
   #resumer;
-  /** @type {Set<string | undefined>} the names of the agents. The tested agent has the name undefined */
+  /** @type {Set<string | undefined>} the names of the children's agents, and `testedAgent` */
   #servedAgents = new Set();
   /** Counts all that happens in the trial. While it stays the same, the last idle state is still valid. */
   changes = 0;
@@ -59,9 +63,8 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.hosts = new TrialHosts(subject, diesAt, () => this.changes++);
-    // All simulated hosts share this one real client. Ten minutes is the longest lease that a node grants.
     this.log = /** @type {Client} */ (
-      /** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs: 600_000, takeoverMs: 600_000 }))
+      /** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs, takeoverMs: leaseMs }))
     );
     /** What the ids of all its runs and threads begin with. */
     this.prefix = `${crypto.randomUUID().slice(0, 8)}:`;
@@ -109,7 +112,7 @@ export class Trial {
     await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
     const dueInMs = msUntilDue(open, heldRuns, since, aheadMs); // for each sleep and each timeout
-    this.#idle = { dueAt: since + Math.min(...dueInMs), hasRace: dueInMs.length > 1, runs, since, changes };
+    this.#idle = { dueAt: since + Math.min(...dueInMs), hasLaterWait: dueInMs.length > 1, runs, since, changes };
     return this.isStillIdle ? this.#idle : undefined;
   }
 
@@ -118,8 +121,8 @@ export class Trial {
     return this.#idle?.changes === this.changes && this.#isHostIdle && performance.now() < this.#idle.dueAt;
   }
 
-  /** Says that the time has moved. */
-  skipped() {
+  /** The scheduler calls this after a skip, which outdates `dueAt`. */
+  discardIdleState() {
     this.changes++;
   }
 
@@ -157,7 +160,7 @@ export class Trial {
   /**
    * Calls an agent on the living host, and records its input and its result.
    * @param {ServeContext} run
-   * @param {string | undefined} name of a child's agent, or undefined for the tested agent
+   * @param {string | undefined} name of a child's agent, or `testedAgent`
    */
   async #work(run, name) {
     this.changes++;
@@ -173,7 +176,7 @@ export class Trial {
     if (this.#subject.declared) Object.assign(run, { input: withFirstInput(run.input, run.firstInput) });
     const result = await this.hosts.callAgent(living, name, run);
     // The user has probably written a child as `(effect) => async (run) => …`, which is the form of the tested agent.
-    if (typeof result === "function" && name !== undefined)
+    if (typeof result === "function" && name !== testedAgent)
       this.#testFailure ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {Steps} */
     const steps = /** @type {any} */ (run)[stepsSymbol];
