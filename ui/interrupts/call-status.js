@@ -1,8 +1,8 @@
 // What has happened to each tool call of a transcript. A call that has not run must never look as if it had.
 //
-// A call that needs approval involves two runs. The first makes the call, and ends with an interrupt (its `runId`). A
-// later run brings the person's decision (its `byRunId`), and executes the call if it is approved. An `Approval` is the
-// newest interrupt about a call, whether it is pending, approved or denied.
+// For example, run r1 makes the call c1, and ends with an interrupt. Run r2 brings the person's decision, and executes
+// c1 if it is approved. The `Approval` of c1 is its newest interrupt, whatever the decision: here it has the `runId` r1
+// and the `byRunId` r2.
 import { approvalsOf } from "./call-interrupt-matching.js";
 
 /** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */
@@ -34,11 +34,13 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
     const approval = approvals.get(id);
     const result = results.get(id);
     if (result) return statusWithResult(result, approval, working);
-    // A call without a result runs if a host works on the run that made it, or has resumed an interrupt. That can be
-    // any interrupt of the run that asked about this call or, if none asked, of the run that made the call.
-    const isRunning = working.has(runId) || resumed.some((entry) => entry.runId === (approval?.runId ?? runId));
-    // A call never counts as running if its interrupt is pending, was denied, or has expired without a decision.
-    return statusIfNotApproved(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
+    const undecidedOrDenied = statusIfNotApproved(approval);
+    if (undecidedOrDenied) return undecidedOrDenied;
+    if (approval?.status === "expired") return "unfinished";
+    if (working.has(runId)) return "running";
+    // While a host works on r2, all open calls of r1 can run, also those that needed no approval.
+    const interruptedRunId = approval?.runId ?? runId;
+    return resumed.some((entry) => entry.runId === interruptedRunId) ? "running" : "unfinished";
   }
   return new Map(calls.map((call) => [call.id, statusOf(call)]));
 }

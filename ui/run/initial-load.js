@@ -1,5 +1,6 @@
-// Loads the "moment" with which the run view opens: the run at an offset, with its newest messages. A link from a
-// search can name an old message, so the newest messages are not always enough.
+// Loads the "moment" with which the run view opens: the run at an offset, with its 40 newest messages. A link from a
+// search can name an older message. If that is the 100th from the end, the view opens with 140: back to that one, and
+// 40 more for the context.
 import { messagesNeededFor } from "./search-hit.js";
 import { momentAt } from "./at-offset.js";
 
@@ -9,21 +10,29 @@ export const initialMessages = 40;
 export const allMessages = 1_000_000;
 
 /**
- * Returns a moment with the newest messages, and older ones back to a wanted one. It asks for eight times as many
- * messages each time, until it has that one or there are no older ones.
  * @param {string} id of the run
  * @param {number} offset
- * @param {string | null} wanted the id of a message
+ * @param {string | null} wanted the id of the message that a link names
  */
 export async function momentWithMessage(id, offset, wanted) {
-  for (let maxMessages = initialMessages; ; maxMessages = Math.min(allMessages, 8 * maxMessages)) {
+  let maxMessages = initialMessages;
+  for (;;) {
     const moment = await momentAt(id, offset, maxMessages);
-    // The number of messages from the wanted one to the end. It is undefined if more must be loaded to find that one.
     const needed = wanted === null ? 0 : messagesNeededFor(moment, wanted);
-    if (needed === undefined && maxMessages < allMessages) continue;
-    // Up to initialMessages earlier messages stay, for the context. A negative surplus removes nothing.
-    const surplus = moment.messages.length - (needed ?? 0) - initialMessages;
-    moment.omitted += moment.messages.splice(0, surplus).length;
-    return moment;
+    const mayBeOlder = needed === undefined && maxMessages < allMessages;
+    if (!mayBeOlder) return keepNewest(moment, (needed ?? 0) + initialMessages);
+    maxMessages = Math.min(allMessages, 8 * maxMessages);
   }
+}
+
+/**
+ * Removes all but the newest messages from a moment.
+ * @param {import("./at-offset.js").Moment} moment
+ * @param {number} count
+ */
+function keepNewest(moment, count) {
+  const surplus = Math.max(0, moment.messages.length - count);
+  moment.messages.splice(0, surplus);
+  moment.omitted += surplus;
+  return moment;
 }

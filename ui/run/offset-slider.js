@@ -46,8 +46,8 @@ function chart(view) {
     width: Math.max(280, Math.min(document.documentElement.clientWidth, 1680) - (view.narrow ? 24 : 48)),
     offset: view.offset,
     live: view.at === null,
-    // Whether the run is open now, whichever offset is shown. `view.live` holds the present state.
-    open: !view.live?.moment.run.ended,
+    // Whether the run is open now, whichever offset is shown. `view.present` holds the present state.
+    open: !view.present?.moment.run.ended,
     go: (to) => view.go(to, true),
     openStep: (name) => view.openStep(name),
   });

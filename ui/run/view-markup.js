@@ -102,7 +102,7 @@ function transcriptColumn(view, moment, interrupts, now) {
     now,
     outline: view.outline,
     find: view.find,
-    more: () => view.earlier(),
+    more: () => view.loadOlderMessages(),
   });
   return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
         ${conversation}
@@ -114,17 +114,13 @@ function transcriptColumn(view, moment, interrupts, now) {
  * Reports whether a run is a job without a conversation: it has steps or an input, but no messages. Then the panel gets
  * the room of the transcript. This looks at the whole run and not at the shown moment, so that the layout does not jump
  * while the user drags the slider.
- *
- * Here `live` is no flag, but the object that follows the run's newest state. Until it exists, `moment` stands in.
  * @param {RunView} view
  * @param {string | undefined} input
  */
-function isSilentJob({ steps, outline, live, moment }, input) {
-  return (
-    (steps.steps.length > 0 || Boolean(input)) &&
-    !outline?.messages.length &&
-    (live?.moment ?? moment).messages.length === 0
-  );
+function isSilentJob({ steps, outline, present, moment }, input) {
+  const hasWork = steps.steps.length > 0 || Boolean(input);
+  const newestMoment = present?.moment ?? moment; // `present` is still missing while the view opens
+  return hasWork && !outline?.messages.length && newestMoment.messages.length === 0;
 }
 
 /**

@@ -1,16 +1,17 @@
 // The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
 // navigation. view-markup.js has the markup.
 //
-// A "moment" is the run with its messages and tool calls at one offset. Much of the data is held in LatestRequest
-// objects. Their `want(key)` returns the last loaded `value`, and starts a load if that value belongs to another `key`.
-// So reading a getter such as `moment` or `steps` can send a request, after which the view is drawn again.
+// A "moment" is the run with its messages and tool calls at one offset. With `?at=12`, the view shows the moment after
+// 12 events, which `past` loads. Without it, the view shows that of `present`, which follows the run's events.
+//
+// The getters `moment`, `steps` and `earlierCalls` return what was loaded last. If that is out of date, they also start
+// a request, after which the view is drawn again.
 import { get, getExact, Problem, runPath } from "../api/request.js";
-import { LatestRequest, paced } from "../api/latest-request.js";
+import { LatestRequest } from "../api/latest-request.js";
 import { InterruptCards } from "../interrupts/cards.js";
 import { AutoScroll } from "../auto-scroll.js";
 import { count } from "../text/format.js";
 import { EventList } from "./event-list.js";
-import { reveal } from "./search-hit.js";
 import { recordedMoment, recordedOutline, recordedTimes } from "./imported-times.js";
 import { listenForShortcuts } from "./keyboard-shortcuts.js";
 import { LiveState } from "./live-state.js";
@@ -18,12 +19,13 @@ import { momentAt } from "./at-offset.js";
 import { Outline } from "./timeline-data.js";
 import { runPage } from "./view-markup.js";
 import { RetryButton } from "./retry-button.js";
-import { noSteps, stepsOf } from "./step-data.js";
-import { earlierCalls } from "./step-names.js";
+import { ScrollTargets } from "./scroll-targets.js";
+import { stepsOf } from "./step-data.js";
+import { StepLoader } from "./step-loader.js";
 import { StepTree } from "./step-tree.js";
 import { interceptMomentLinks, readAddress, writeAddress } from "./view-address.js";
 import { allMessages, initialMessages, momentWithMessage } from "./initial-load.js";
-import { logOnly, OnDemandData } from "./on-demand-data.js";
+import { OnDemandData } from "./on-demand-data.js";
 
 /** @import { Frame, Run, StepsResponse } from "../types.d.ts" */
 /** @import { Moment } from "./at-offset.js" */
@@ -52,21 +54,17 @@ export async function open(frame) {
 export class RunView {
   /** @type {Outline | undefined} the whole run in time */
   outline;
-  /** @type {LiveState | undefined} the present moment */
-  live;
-  /** @type {number[] | undefined} the real time of each event, if the run was imported into the log later */
+  /** @type {LiveState | undefined} missing until `follow` has loaded it */
+  present;
+  /** @type {number[] | undefined} the original time of each event, if the run happened elsewhere and was imported */
   times;
   /** @type {WeakMap<Moment, Moment>} moments with those times */
   #recorded = new WeakMap();
   /** The text to find. */
   find = "";
   #maxMessages;
-  /** The id of the message that the next drawing scrolls to. */
-  #linkedMessageId;
-  /** Whether the next drawing scrolls to the open step. */
-  #scrollsToStep;
-  #steps;
-  #earlierCalls;
+  #stepLoader;
+  #scrollTargets;
 
   /**
    * @param {Frame} frame
@@ -83,32 +81,20 @@ export class RunView {
     this.tab = frame.query.get("tab") ?? "";
     /** The name of the step that is open. */
     this.step = frame.query.get("step");
-    this.#scrollsToStep = this.step !== null;
-    // A failure is only logged, because a temporary one is retried.
-    this.#steps = new LatestRequest(
-      paced(() => stepsOf(run)),
-      frame.draw,
-      logOnly,
-    );
-    // Steps that are loaded already need no second request.
-    if (steps) Object.assign(this.#steps, { value: steps, key: this.#stepsVersion });
-    // If this fails, the steps show the ids of their calls instead of the names.
-    this.#earlierCalls = new LatestRequest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, logOnly);
+    this.#scrollTargets = new ScrollTargets(frame);
+    this.#stepLoader = new StepLoader(frame, run, steps);
     this.tree = new StepTree(frame.draw);
     this.retry = new RetryButton(frame, run);
     this.cards = new InterruptCards(frame, () => this.data.interrupts.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
-    this.#linkedMessageId = frame.query.get("message");
-    /** Loads the chosen moment. Its key is "OFFSET MAX_MESSAGES". */
     this.past = new LatestRequest(
       (/** @type {string} */ key) => momentAt(this.id, ...parseMomentKey(key)),
       frame.draw,
       frame.fail,
     );
     this.past.value = moment;
-    // The first moment is loaded already. A past one gets its key, so that it is not loaded again. The present one gets
-    // no key, because it still grows.
-    if (at !== null) this.past.key = `${moment.offset} ${this.#maxMessages}`;
+    // With its key, a past moment is not loaded again. The present one gets none, because it still grows.
+    if (at !== null) this.past.key = momentKey(moment.offset, this.#maxMessages);
     this.data = new OnDemandData(frame, run);
     this.events = new EventList(frame, this.id);
     this.scroll = new AutoScroll(
@@ -137,26 +123,20 @@ export class RunView {
       tail: () => this.tail,
       go: (to) => this.go(to),
       open: (tab) => this.open(tab),
-      beyondDeltas: (step) => this.#beyondDeltas(step),
+      beyondDeltas: (direction) => this.#goBeyondDeltas(direction),
     });
   }
 
   #drawn() {
     this.scroll.drawn();
-    // Both kinds of scrolling wait for `live`. Until then, the timeline and the notes between messages are missing, and
-    // they move the text when they appear.
-    if (this.#scrollsToStep && this.live) {
-      document.querySelector(".steps li:has(.details)")?.scrollIntoView({ block: "nearest" });
-      this.#scrollsToStep = false;
-    }
-    if (this.#linkedMessageId === null || !this.live) return;
-    if (reveal(this.#linkedMessageId, this.frame.query.get("q") ?? "")) this.scroll.stopFollowing();
-    else this.frame.notice("This run no longer shows the message that the link names.");
-    this.#linkedMessageId = null;
+    // Without `present`, the timeline and the notes between messages are missing. They move the text when they appear.
+    if (this.present) this.#scrollTargets.drawn(this.scroll);
   }
 
+  // The data
+
   get tail() {
-    return this.live?.moment.offset ?? this.run.tail;
+    return this.present?.moment.offset ?? this.run.tail;
   }
 
   /** The chosen offset. Until its data is loaded, `moment` returns the moment that was shown before. */
@@ -166,32 +146,27 @@ export class RunView {
 
   /** @returns {Moment} the shown moment */
   get moment() {
-    if (this.at === null && this.live) return this.#withImportedTimes(this.live.moment);
-    return this.#withImportedTimes(/** @type {Moment} */ (this.past.want(`${this.offset} ${this.#maxMessages}`)));
+    if (this.at === null && this.present) return this.#withImportedTimes(this.present.moment);
+    const loaded = this.past.want(momentKey(this.offset, this.#maxMessages));
+    return this.#withImportedTimes(/** @type {Moment} */ (loaded));
   }
 
   /** The steps of the whole run. */
   get steps() {
-    return this.#steps.want(this.#stepsVersion) ?? noSteps;
-  }
-
-  /** A text that changes whenever the steps can have changed. */
-  get #stepsVersion() {
-    const { ended, epoch, lease, wait } = this.run;
-    return [this.live?.stepRecords ?? 0, ended, epoch, lease?.state, wait?.for].join();
+    return this.#stepLoader.steps(this.run, this.present?.stepRecords ?? 0);
   }
 
   /** The calls of the earlier runs, if a step belongs to one of them. */
   get earlierCalls() {
     const callIds = new Set(this.tools.map((t) => t.toolCallId));
-    return this.live && this.steps.steps.some((s) => s.toolCallId !== undefined && !callIds.has(s.toolCallId))
-      ? this.#earlierCalls.want("")
-      : undefined;
+    if (!this.present) return undefined;
+    const hasUnknownCall = this.steps.steps.some((s) => s.toolCallId !== undefined && !callIds.has(s.toolCallId));
+    return hasUnknownCall ? this.#stepLoader.earlierCalls() : undefined;
   }
 
   /** The tool calls of the whole run. */
   get tools() {
-    if (this.live) return this.#withImportedTimes(this.live.moment).tools;
+    if (this.present) return this.#withImportedTimes(this.present.moment).tools;
     return this.at === null ? this.moment.tools : [];
   }
 
@@ -217,7 +192,7 @@ export class RunView {
     this.times = times;
     this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
     this.outline.name(this.run); // gives each epoch the name of its host
-    this.live = new LiveState(
+    this.present = new LiveState(
       this.frame,
       this.id,
       now ?? (await momentAt(this.id, tail, this.#maxMessages)),
@@ -235,7 +210,7 @@ export class RunView {
     const clock = setInterval(() => {
       if (!document.hidden) this.frame.draw(); // durations count up
     }, 1000);
-    await this.live.follow(poll);
+    await this.present.follow(poll);
     clearInterval(timer);
     clearInterval(clock);
     await this.#poll();
@@ -245,35 +220,37 @@ export class RunView {
   async #poll() {
     if (document.hidden) return;
     const run = await getExact(runPath(this.id));
-    const live = /** @type {LiveState} */ (this.live);
+    const present = /** @type {LiveState} */ (this.present);
     this.run = run;
     const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
-    Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
-    live.outline.name(run);
+    Object.assign(present.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
+    present.outline.name(run);
     this.data.children.reload();
     this.data.familyTokens.reload();
     this.frame.draw();
   }
 
+  // What the user does
+
   /**
    * Shows the run at an offset, or its end.
    * @param {number | null} offset
-   * @param {boolean} [link] adds an entry to the browser's history, so that the back button undoes this move
+   * @param {boolean} [addsToHistory] lets the browser's back button undo this move
    */
-  go(offset, link) {
+  go(offset, addsToHistory) {
     this.at = offset === null || offset >= this.tail ? null : Math.max(0, offset);
     this.scroll.atEnd = wide.matches;
-    writeAddress(this, link);
+    writeAddress(this, addsToHistory);
     this.frame.draw();
   }
 
   /**
    * Goes to the next or the previous event that is neither a delta nor a step record.
-   * @param {1 | -1} step the direction: 1 is forward. It is not a step of the run
+   * @param {1 | -1} direction 1 is forward
    */
-  async #beyondDeltas(step) {
+  async #goBeyondDeltas(direction) {
     try {
-      this.go(await this.events.pages.beyondDeltas(this.offset, step, this.tail));
+      this.go(await this.events.pages.beyondDeltas(this.offset, direction, this.tail));
     } catch (e) {
       this.frame.fail(e);
     }
@@ -292,7 +269,7 @@ export class RunView {
    */
   openStep(name) {
     this.step = name;
-    this.#scrollsToStep = true;
+    this.#scrollTargets.wantsStep = true;
     this.open("steps");
   }
 
@@ -303,14 +280,13 @@ export class RunView {
   search(text) {
     const maxMessages = text ? allMessages : initialMessages;
     const startsOrEndsSearch = Boolean(text) !== Boolean(this.find);
-    if (startsOrEndsSearch) this.#resize(maxMessages);
+    if (startsOrEndsSearch) this.#setMaxMessages(maxMessages);
     this.find = text;
     this.frame.draw();
   }
 
-  /** Adds older messages above the present ones. */
-  async earlier() {
-    await this.#resize(this.#maxMessages + messagesPerClick);
+  async loadOlderMessages() {
+    await this.#setMaxMessages(this.#maxMessages + messagesPerClick);
     this.scroll.keepPosition();
     this.frame.draw();
   }
@@ -319,16 +295,20 @@ export class RunView {
    * Changes how many of the newest messages the web UI has.
    * @param {number} maxMessages
    */
-  async #resize(maxMessages) {
+  async #setMaxMessages(maxMessages) {
     this.#maxMessages = maxMessages;
-    if (!this.live) return;
-    this.live.maxMessages = maxMessages;
-    await this.live.refresh();
+    if (!this.present) return;
+    this.present.maxMessages = maxMessages;
+    await this.present.refresh();
   }
 }
 
 /**
- * @param {string} key an offset and a number of messages
- * @returns {[number, number]}
+ * The key under which `past` loads a moment.
+ * @param {number} offset
+ * @param {number} maxMessages
  */
+const momentKey = (offset, maxMessages) => `${offset} ${maxMessages}`;
+
+/** @param {string} key */
 const parseMomentKey = (key) => /** @type {[number, number]} */ (key.split(" ").map(Number));

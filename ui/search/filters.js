@@ -1,11 +1,13 @@
-// The filters that the lists, a search and the statistics share. The web UI's query has those of the API, and "last"
-// for a period that ends now, as in `?last=7d`.
+// The filters that the lists, a search and the statistics share. They live in the address, and have the names that the
+// API uses. Only `last` is the web UI's own: `?agent=billing&last=7d` becomes the request `?agent=billing&since=…`,
+// with the time seven days ago.
 //
-// Older nodes lack some filters. A cluster's "level" is the version of the rules that all its nodes use. A cluster is
-// "upgraded" if its level is high enough for the filters by agent, time and metadata on every route.
+// An older node would ignore a filter that it lacks, and return too much. So such a filter is not sent, and the view
+// shows a warning. The cluster's "level" tells which filters all its nodes have.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../api/permissions.js";
 import { dateAndTime, duration } from "../text/format.js";
+import { filterForm } from "./filter-form.js";
 
 const hour = 3_600_000;
 
@@ -18,13 +20,13 @@ const periods = {
   all: { name: "any time", ms: Infinity },
 };
 
-const metadata = "metadata.";
+const metadataPrefix = "metadata.";
 
-/** The filters that every route has in an upgraded cluster, beside those for metadata. */
-const shared = { agent: "agent", since: "since", until: "until" };
+/** From the level of `isUpgraded` on, every route has these filters, and those for metadata. */
+const commonLabels = { agent: "agent", since: "since", until: "until" };
 
 /**
- * The filters that need more than an upgraded cluster, with the level that each needs.
+ * The filters that need a still higher level.
  * @type {{[name: string]: number | undefined}}
  */
 const levels = { threadPrefix: changesLevel, minDurationMs: lifetimesLevel };
@@ -66,7 +68,7 @@ function formatValue(name, value) {
 
 /** Holds the filters of a view in the URL's query, and draws their controls. */
 export class Filters {
-  #adding = false;
+  #isFormOpen = false;
 
   /**
    * @param {URLSearchParams} query
@@ -89,38 +91,41 @@ export class Filters {
     return Object.hasOwn(periods, last) ? last : this.usual;
   }
 
+  /** The chosen period, if a request must name it. Otherwise it is "". */
+  get #unusualPeriod() {
+    return this.last === this.usual ? "" : this.last;
+  }
+
   /**
    * The words for a filter, or undefined for another parameter.
    * @param {string} name
    * @returns {string | undefined}
    */
   #label(name) {
-    if (name.startsWith(metadata)) return `${name.slice(metadata.length)} =`;
-    return new Map(Object.entries({ ...shared, ...this.labels })).get(name);
+    if (name.startsWith(metadataPrefix)) return `${name.slice(metadataPrefix.length)} =`;
+    return new Map(Object.entries({ ...commonLabels, ...this.labels })).get(name);
   }
 
-  /**
-   * Reports whether the cluster supports a filter. An older node would ignore it, and return too much.
-   * @param {string} name
-   */
-  #works(name) {
+  /** @param {string} name of a filter */
+  #isSupported(name) {
     if (levels[name]) return hasLevel(levels[name]);
-    return isUpgraded() || Object.hasOwn(this.labels, name) || this.controlled.includes(name);
+    const routeAlwaysHadIt = Object.hasOwn(this.labels, name) || this.controlled.includes(name);
+    return routeAlwaysHadIt || isUpgraded();
   }
 
   /** The filters that are set in the query, as [name, value]. An empty value counts only for metadata. */
   #filtersInQuery() {
-    return [...this.query].filter(
-      ([name, value]) => name.startsWith(metadata) || (value && (this.#label(name) || this.controlled.includes(name))),
-    );
+    return [...this.query].filter(([name, value]) => {
+      if (name.startsWith(metadataPrefix)) return true;
+      return value !== "" && (this.#label(name) || this.controlled.includes(name));
+    });
   }
 
   /** The query for a request that is sent now. */
   forRequest() {
-    const { last } = this;
-    const query = new URLSearchParams(this.#filtersInQuery().filter(([name]) => this.#works(name)));
-    if (last && last !== this.usual && this.#works("since"))
-      query.set("since", String(Math.max(0, Date.now() - periods[last].ms)));
+    const period = this.#unusualPeriod;
+    const query = new URLSearchParams(this.#filtersInQuery().filter(([name]) => this.#isSupported(name)));
+    if (period && this.#isSupported("since")) query.set("since", String(Math.max(0, Date.now() - periods[period].ms)));
     // With children=failed, the API lists a child only if it has failed or is lost.
     if (this.hidesChildren && !this.#showsChildren) query.set("children", "failed");
     return query;
@@ -130,14 +135,6 @@ export class Filters {
     return this.query.has("children")
       ? this.query.get("children") === "all"
       : filtersThatShowChildren.some((name) => this.query.has(name));
-  }
-
-  /** The button that shows all children. */
-  children() {
-    if (!this.hidesChildren) return nothing;
-    return html`<button class="toggle" aria-pressed=${String(this.#showsChildren)}
-      title="Sub-agents and deferred work. Those that have failed are always listed"
-      @click=${() => this.set({ children: this.#showsChildren ? "failed" : "all" })}>Children</button>`;
   }
 
   /**
@@ -165,23 +162,33 @@ export class Filters {
   }
 
   /** @param {string} last */
-  #choose(last) {
+  #choosePeriod(last) {
     this.set({ last: last === this.usual ? "" : last, since: "", until: "" });
+  }
+
+  // The controls
+
+  /** The button that shows all children. */
+  children() {
+    if (!this.hidesChildren) return nothing;
+    return html`<button class="toggle" aria-pressed=${String(this.#showsChildren)}
+      title="Sub-agents and deferred work. Those that have failed are always listed"
+      @click=${() => this.set({ children: this.#showsChildren ? "failed" : "all" })}>Children</button>`;
   }
 
   /** The buttons that choose a period. */
   periods() {
     const buttons = Object.entries(periods).map(
       ([last, { name }]) => html`<button
-      aria-pressed=${String(last === this.last)} @click=${() => this.#choose(last)}>${name}</button>`,
+      aria-pressed=${String(last === this.last)} @click=${() => this.#choosePeriod(last)}>${name}</button>`,
     );
     return html`<div class="choices" role="group" aria-label="Period">${buttons}</div>`;
   }
 
   /** The same choice in less space. */
   periodMenu() {
-    if (!this.#works("since")) return nothing;
-    const onChange = (/** @type {Event} */ e) => this.#choose(/** @type {HTMLSelectElement} */ (e.target).value);
+    if (!this.#isSupported("since")) return nothing;
+    const onChange = (/** @type {Event} */ e) => this.#choosePeriod(/** @type {HTMLSelectElement} */ (e.target).value);
     const options = Object.entries(periods).map(
       ([last, { name }]) =>
         html`<option value=${last}
@@ -199,20 +206,18 @@ export class Filters {
   toggle(draw) {
     if (!isUpgraded()) return nothing;
     const toggleForm = () => {
-      this.#adding = !this.#adding;
+      this.#isFormOpen = !this.#isFormOpen;
       draw();
     };
-    return html`<button aria-expanded=${String(this.#adding)} @click=${toggleForm}>More filters</button>`;
+    return html`<button aria-expanded=${String(this.#isFormOpen)} @click=${toggleForm}>More filters</button>`;
   }
 
   /** Draws the filters without a control of their own: their chips, their form, and warnings for unsupported ones. */
   others() {
-    const named = this.#filtersInQuery().filter(([name]) => !this.controlled.includes(name));
-    const working = named.filter(([name]) => this.#works(name));
-    const ignored = [
-      ...named.map(([name]) => name).filter((name) => !this.#works(name)),
-      ...(this.last && this.last !== this.usual && !this.#works("since") ? ["last"] : []),
-    ];
+    const filters = this.#filtersInQuery().filter(([name]) => !this.controlled.includes(name));
+    const working = filters.filter(([name]) => this.#isSupported(name));
+    const ignored = filters.map(([name]) => name).filter((name) => !this.#isSupported(name));
+    if (this.#unusualPeriod && !this.#isSupported("since")) ignored.push("last");
     const chips = working.map(
       ([name, value]) => html`<span class="chip">${this.#label(name)}
         <b>${formatValue(name, value)}</b>
@@ -223,48 +228,21 @@ export class Filters {
       (name) =>
         html`<p class="note" role="alert">${needsUpgrade(`The filter ${name} is not applied. It`, levels[name])}</p>`,
     );
-    return html`${this.#adding ? this.#form() : nothing}
+    return html`${this.#isFormOpen ? this.#form() : nothing}
       ${warnings}
       ${working.length === 0 ? nothing : html`<p class="filter">Only ${chips}</p>`}`;
   }
 
   #form() {
-    /** @param {SubmitEvent} e */
-    const submit = (e) => {
-      e.preventDefault();
-      const form = new FormData(/** @type {HTMLFormElement} */ (e.target));
-      const text = (/** @type {string} */ name) => String(form.get(name) ?? "");
-      const time = (/** @type {string} */ name) => text(name) && String(Math.max(0, new Date(text(name)).getTime()));
-      if (text("name")) this.query.set(metadata + text("name"), text("value"));
-      if (text("seconds")) this.query.set("minDurationMs", String(Math.round(1000 * Number(text("seconds")))));
-      this.#adding = false;
-      this.set(
-        Object.fromEntries(
-          [
-            ["threadPrefix", text("threadPrefix")],
-            ["agent", text("agent")],
-            ["since", time("since")],
-            ["until", time("until")],
-          ].filter(([, value]) => value),
-        ),
-      );
-    };
-    const threadField =
-      this.labels.threadPrefix && this.#works("threadPrefix")
-        ? html`<label>Thread id begins with <input name="threadPrefix" spellcheck="false"></label>`
-        : nothing;
-    const durationField =
-      this.labels.minDurationMs && this.#works("minDurationMs")
-        ? html`<label>Duration in seconds, at least <input name="seconds" type="number" min="0" step="any"></label>`
-        : nothing;
-    return html`<form class="more-filters" aria-label="More filters" @submit=${submit}>
-      ${threadField}
-      <label>Agent <input name="agent" spellcheck="false"></label>
-      <label>Metadata name <input name="name" spellcheck="false"></label>
-      <label>Metadata value <input name="value" spellcheck="false"></label>
-      ${durationField}
-      <label>Since <input name="since" type="datetime-local"></label>
-      <label>Until <input name="until" type="datetime-local"></label>
-      <button class="primary">Apply</button></form>`;
+    return filterForm(
+      (name) => Boolean(this.labels[name]) && this.#isSupported(name),
+      ({ metadata, minDurationMs, others }) => {
+        // `set` would remove a metadata filter with an empty value.
+        if (metadata) this.query.set(metadataPrefix + metadata.name, metadata.value);
+        if (minDurationMs) this.query.set("minDurationMs", minDurationMs);
+        this.#isFormOpen = false;
+        this.set(others);
+      },
+    );
   }
 }

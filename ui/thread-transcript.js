@@ -1,0 +1,105 @@
+// The left column of the thread view: the messages of one branch. Notes between them show other versions of a turn,
+// failed turns, and where a summary replaces the older messages for the model.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { isSummary, firstMessageAfterSummary, Versions } from "./thread-branch.js";
+import { FailureCauses } from "./list-failure-causes.js";
+import { FailedTurns } from "./failed-turns.js";
+import { LatestRequest } from "./api/latest-request.js";
+import { statusesInThread } from "./interrupts/call-status.js";
+import { transcript } from "./run/transcript.js";
+import { AutoScroll } from "./auto-scroll.js";
+import { queue } from "./wait-status.js";
+
+/** @import { Frame, Run } from "./types.d.ts" */
+/** @import { LoadedThread, ThreadLoader } from "./thread-loader.js" */
+
+/** Stands for a message id after the last message. */
+const endOfBranch = "";
+
+/** Stands above the oldest message that the model still gets in full. */
+const modelViewNote = html`<p class="turning" role="note"
+  data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
+
+export class ThreadTranscript {
+  #frame;
+  #loader;
+  #loadOlder;
+  #causes;
+  /** Loads the id of the oldest message that the model still gets in full. */
+  #modelViewStart;
+
+  /**
+   * @param {Frame} frame
+   * @param {ThreadLoader} loader
+   * @param {() => LoadedThread["branch"]} currentBranch
+   * @param {() => Promise<void>} loadOlder
+   */
+  constructor(frame, loader, currentBranch, loadOlder) {
+    this.#frame = frame;
+    this.#loader = loader;
+    this.#loadOlder = loadOlder;
+    this.#causes = new FailureCauses(frame.draw);
+    this.#modelViewStart = new LatestRequest(
+      (/** @type {string} */ _) => firstMessageAfterSummary(currentBranch()),
+      frame.draw,
+      frame.fail,
+    );
+    this.scroll = new AutoScroll(() => document.querySelector(".transcript"), frame.draw);
+  }
+
+  /**
+   * @param {LoadedThread} loaded
+   * @param {Run[]} runs of the thread
+   */
+  draw({ thread, branch }, runs) {
+    const causes = this.#causes;
+    const { messages, messagesOmitted: omitted = 0, messageRunIds = [] } = branch;
+    const versions = new Versions(branch, runs);
+    // `want` returns the last loaded value. It loads again when its key changes, so with each new summary.
+    const summaryMessagesKey = messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join();
+    const modelViewStart = this.#modelViewStart.want(summaryMessagesKey);
+    const failed = new FailedTurns(branch, runs);
+    // Starts to load the errors of the failed runs, which the notes about failed turns show.
+    causes.read(failed.runs);
+    const messageList = transcript({
+      messages,
+      omitted,
+      tools: [],
+      statuses: statusesInThread(thread, branch),
+      // `transcript` expects one run. This stand-in only tells it whether more events can come.
+      run: /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }),
+      now: Date.now(),
+      runIds: new Map(messageRunIds.map((runId, i) => [messages[i].id, runId])),
+      above: (m) =>
+        html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
+      more: this.#loadOlder,
+    });
+    return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
+      ${missingRunNote(branch)}
+      ${messageList}
+      ${versions.above(endOfBranch)}${failed.above(endOfBranch, causes)}
+      ${this.#loader.head ? olderVersionNote() : queue(thread.queued ?? [])}
+      ${this.#newestButton()}</div>`;
+  }
+
+  #newestButton() {
+    if (this.scroll.atEnd) return nothing;
+    const scrollToEnd = () => {
+      this.scroll.atEnd = true;
+      this.#frame.draw();
+    };
+    return html`<button class="newest" @click=${scrollToEnd}>↓ Newest</button>`;
+  }
+}
+
+/** @param {LoadedThread["branch"]} branch */
+function missingRunNote({ missingRunId, messagesOmitted = 0 }) {
+  if (!missingRunId || messagesOmitted !== 0) return nothing;
+  return html`<p class="turning"
+      role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>`;
+}
+
+function olderVersionNote() {
+  return html`<p class="turning" role="note">This version ends here. <a
+      href=${location.pathname}>Show the newest one</a></p>`;
+}
