@@ -23,7 +23,7 @@
  * @property {string} [callId] for the step of a tool, the id of its tool call
  * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/change-tracker.js").Watch} [watch] tracks the changes of a framework's context object
- * @property {import("../runtime/lost-race-detection.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
+ * @property {import("../runtime/inbox-consumers.js").InboxConsumers} [audience] of an inbox without an AbortSignal:
  *   finds out whether any code still awaits the inbox, or whether it has lost a race
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log, so an abort comes too late
  * @typedef {import("../records/step-outcome.js").Subject & Call} Task
