@@ -73,7 +73,7 @@
 //
 //	hosting      serve.go, concurrency_*.go, drain.go, give_back.go, agent_execution.go, typed_agent.go
 //	one run      run.go, execution*.go, held_run_interface.go, unfinished_attempts.go, running_functions.go, calls_after_stop.go
-//	its writes   run_writer.go, append_limits.go, request_errors.go, events.go
+//	its writes   run_writer.go, append_size_limits.go, request_errors.go, events.go
 //	one step     do.go, step.go, step_call.go, step_outcomes.go, attempt*.go, retry.go, step_timeout.go, scope.go, open_steps.go
 //	its output   live_message.go, reasoning.go, step_results.go, token_usage.go, tracing.go
 //	records      step_record.go, start_records.go, journal*.go, step_histor*.go, step_inheritance.go, steps_of_earlier_resumes.go

@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// journal is a host's view of the step records and tool calls of its run. journal_read.go fills it with what earlier hosts have
+// journal is a host's view of the step records and tool calls of its run. journal_reading.go fills it with what earlier hosts have
 // stored. Later, the host adds those of its own records that the next attempt of a step can need.
 type journal struct {
 	mu        sync.Mutex

@@ -3,7 +3,7 @@
 // from what has worked before.
 /** @import { Json } from "../types.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { AttachmentState } from "./attachment-state.js" */
+/** @import { AttachmentState } from "./attachment-rejection-state.js" */
 
 /** @typedef {{ file: AttachmentState, call: Call }} Suspect an attachment, and a failed call that it may have caused */
 

@@ -5,7 +5,7 @@
 // and c, and a record lists a, x and c. No file has the name x, and no record lists b. So b was sent as x.
 import { maxNames } from "./prompt-attachment-hashes.js";
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { AttachmentState } from "./attachment-state.js" */
+/** @import { AttachmentState } from "./attachment-rejection-state.js" */
 
 /**
  * Returns a function that tells whether the prompt of a call had a file.

@@ -13,7 +13,7 @@ import { mostLikelyOf, explainsError, isQuoted } from "./attachment-suspects.js"
 import { matcherOf } from "./prompt-attachment-matching.js";
 /** @import { Json } from "../types.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
-/** @import { AttachmentState } from "./attachment-state.js" */
+/** @import { AttachmentState } from "./attachment-rejection-state.js" */
 /** @import { Suspect } from "./attachment-suspects.js" */
 
 /**

@@ -7,7 +7,7 @@
 import { hasSummary } from "../events.js";
 import { writerOf } from "./earlier-turn-records.js";
 import { AttachmentVerdicts } from "./rejected-attachment-detection.js";
-import { AttachmentState } from "./attachment-state.js";
+import { AttachmentState } from "./attachment-rejection-state.js";
 import { callsOf, hasReply } from "./earlier-model-calls.js";
 import { attachmentsOf } from "./attachment-parts.js";
 import { attachmentNameOf } from "./prompt-attachment-hashes.js";

@@ -7,7 +7,7 @@
 import { RunlogError } from "../errors.js";
 import { settlesWithin } from "../platform/timers.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
-import { acquireById } from "./acquisition-by-id.js";
+import { acquireById } from "./acquisition.js";
 import { LeaseRenewer, needsLease } from "./renewal.js";
 import { processHeldRuns, findHeldRun, dropHeldRun, dropIfOrphan, keeperOf } from "./held-run-registry.js";
 import { heldRunOfClaim, requestLease } from "./held-run-creation.js";

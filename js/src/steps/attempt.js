@@ -12,7 +12,7 @@ import { instructionsIn } from "../records/model-instructions.js";
 import { markSymbol } from "./scope.js";
 import { StreamedMessages } from "./streamed-messages.js";
 import { isOfSummary } from "./summary-steps.js";
-import { usageOf } from "./usage-check.js";
+import { usageOf } from "./token-usage-check.js";
 /** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
 
 /** One call of the function of a step. It streams the messages, and collects the other events for the record. */

@@ -35,7 +35,7 @@ import { runMethodsOf } from "./run-methods.js";
 import { RunStartup } from "./run-startup.js";
 import { Scope } from "./scope.js";
 import { StepCalls } from "./step-call.js";
-import { storeOnce } from "./store-once.js";
+import { storeOnce } from "./events-outside-steps.js";
 import { summarize } from "./summary-steps.js";
 /** @import { History, HeldRun, Json, Nodes, Position, Summarize, Task } from "../types.js" */
 /** @import { PartsOptions } from "./execution-parts.js" */

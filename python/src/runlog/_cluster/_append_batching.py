@@ -20,7 +20,7 @@ from .._errors import RunlogError
 from .._events import BY_ALIAS, dicts_in
 from ._api_paths import run_path
 from ._nodes import Nodes
-from ._proxy_rejected_appends import look_up_append
+from ._proxy_rejected_writes import look_up_append
 from ._shared_append_request import Batch, BatchedAppend, batch_line, batches_of, send_batch
 
 _MAX_REQUESTS = 2  # while so many requests are in progress, further appends wait for a batch

@@ -4,7 +4,7 @@ For example, the first attempt of a write passes the proxy, but its response is 
 413. The write may be stored, or may still arrive, so only a node can say what has happened. The client asks it with a
 small request that lacks the rejected content, a *look-up*.
 
-This file has the look-up for the creation of child runs. That for appends is in `_proxy_rejected_appends.py`.
+This file has the look-up for the creation of child runs. That for appends is in `_proxy_rejected_writes.py`.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

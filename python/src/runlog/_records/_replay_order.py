@@ -17,10 +17,10 @@ import time
 from collections.abc import Callable, Sequence
 
 from .._api_types import JsonObject
-from ._divergence_timer import DivergenceTimer
 from ._dropped_model_calls import RecordedModelCalls, is_model_call
 from ._event_loop_turns import after_reactions, has_work, let_code_run
 from ._fatal_state import FatalState
+from ._missing_call_timer import DivergenceTimer
 from ._optional_result_order import OptionalResults
 from ._same_name_warning import EarlyCalls
 from ._scope_history import HistoryEntry

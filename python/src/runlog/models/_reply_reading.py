@@ -21,10 +21,10 @@ from ._live_events import LiveEvents
 from ._providers._sse import EventParser, ServerSentEvent
 from ._reply_rebuilding import response_of, set_echoed_fields
 from ._reply_record import StoredReply, calls_in
-from ._reply_usage import usage_of
 from ._request_recognition import ModelRequest
 from ._stream_compaction import CompactedStream
 from ._stream_packing import pack_frames
+from ._token_usage import usage_of
 
 _MAX_ERROR_BYTES = 1 << 20
 _REPLY_FIELDS = ("choices", "output", "content", "candidates", "usage", "usageMetadata")  # other JSON has none of these

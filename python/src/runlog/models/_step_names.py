@@ -18,9 +18,9 @@ from .._errors import RunlogError
 from .._records._dropped_model_calls import RecordedModelCalls, is_model_call
 from .._records._journal import Journal
 from .._records._scope_history import entries_of
-from ._request_fit import Fit, fit_of
+from ._reassigned_replies import AMBIGUOUS_REQUESTS, ReusedReply
 from ._request_recognition import Digests
-from ._reused_replies import AMBIGUOUS_REQUESTS, ReusedReply
+from ._request_similarity import Fit, fit_of
 
 MAX_SIBLING_WAIT = 1.0
 """How many seconds a changed request waits for parallel requests, which may fit a recorded step better."""

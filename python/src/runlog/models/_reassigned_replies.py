@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from .._errors import RunlogError
 from .._warnings import warn_once
-from ._request_fit import Fit, fit_of
 from ._request_recognition import Digests
+from ._request_similarity import Fit, fit_of
 
 AMBIGUOUS_REQUESTS = (
     "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
