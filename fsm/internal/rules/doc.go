@@ -10,7 +10,7 @@
 //
 // # Files
 //
-// entry.go applies an entry in a transaction (transaction.go), and commands.go finds the rule for each command. A rule is a
+// entry.go applies an entry in a transaction (transaction*.go), and commands.go finds the rule for each command. A rule is a
 // plain function that takes the transaction. The prefix of a file names its layer:
 //
 //	run_      the engine: appends, events, producers, leases, threads, deletion

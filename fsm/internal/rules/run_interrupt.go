@@ -1,0 +1,142 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// How the status of an interrupt changes. Stored names say "ask" for raising it, and "answer" for the decision.
+//
+//	run A ends with the interrupt "pay"     it is pending. Asked is the id of A, and AskedBy its internal id (SID)
+//	run B begins with a decision on "pay"   it is resolved or cancelled. Answerer is the id of B, and Answered its internal id
+//	run B fails                             it usually opens again, so that a third run can bring a decision
+//
+// If A is a child, its caller waits for the result. That wait, the "call", then goes on with B.
+
+// recordInterrupts records the interrupts and decisions in events. The events begin at offset first of the run, and
+// checkDecisions has accepted them.
+func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) error {
+	for n := range events {
+		if events[n].Header.Dialogue == nil { // the event neither raises nor resumes an interrupt
+			continue
+		}
+		t, err := writableThread(tx, r.Thread)
+		if err != nil {
+			return err
+		}
+		all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+		if err != nil {
+			return err
+		}
+		at := first + event.Offset(n)
+		if err := recordDecisions(tx, r, &events[n], at, t, all); err != nil {
+			return err
+		}
+		if err := recordRaisedInterrupts(tx, r, &events[n], at, t, all); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordDecisions closes the interrupts that e resumes. e is at offset at of r, and all has the interrupts of its thread t.
+func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
+	var decisions map[string]event.Decision
+	if tx.level >= event.LevelConversations {
+		decisions = event.DecisionsOf(e.Raw)
+	}
+	for _, resume := range e.Header.Dialogue.Answers {
+		i := *all[stored.FingerprintOf(resume.InterruptID)]
+		r.Answers++
+		if i.Answered != (stored.StreamID{}) {
+			continue // r is a retry that repeats the recorded decision
+		}
+		i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
+		if decision := decisions[i.ID]; decision.Permits { // a tool may run
+			i.ApprovedBy = r.SID
+			i.Pinned = decision.AskedBy != "" // the approval names its interrupted run, and counts for no other
+			t.Approvals++                     // outdates the checks that nodes have made before this approval: see run_approval.go
+		}
+		if resume.Cancelled {
+			i.Status = event.InterruptCancelled
+		}
+		setInterrupt(tx, t, r.Thread, all, i)
+		if err := continueCall(tx, r, i.AskedBy); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordRaisedInterrupts adds the interrupts that e raises. Each replaces an older one with the same id. The parameters are those
+// of recordDecisions.
+func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
+	raised := e.Header.Dialogue.Asked
+	var toolCalls map[string]string
+	if tx.level >= event.LevelConversations {
+		toolCalls = event.AskedCalls(e.Raw)
+	}
+	var terms map[string]event.Terms
+	if len(raised) > 0 && tx.level >= event.LevelRetries {
+		terms = event.AskedTerms(e.Raw)
+	}
+	for index, id := range raised {
+		replaced := all[stored.FingerprintOf(id)]
+		// If the replaced interrupt was the pending one of a child, the call goes on with r.
+		if err := continueCallAfterReplace(tx, r, replaced); err != nil {
+			return err
+		}
+		i := stored.Interrupt{ID: id, Terms: terms[id], Call: toolCalls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
+		if tx.level < event.LevelLifetimes {
+			i.Terms.ExpectsApproval = false // older clusters do not know this term
+		}
+		if replaced != nil && tx.level >= event.LevelConversations {
+			carryOver(&i, replaced) // keeps the approval of the older interrupt
+		}
+		setInterrupt(tx, t, r.Thread, all, i)
+	}
+	return nil
+}
+
+// reopenInterrupts makes the interrupts that r resumed pending again, if r did not succeed.
+func reopenInterrupts(tx *transaction, r *stored.Run) error {
+	if !state.ReopensInterrupts(r) {
+		return nil
+	}
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+	if err != nil {
+		return err
+	}
+	resumed := make(map[stored.Fingerprint]*stored.Interrupt)
+	for id, i := range all {
+		if i.Answered == r.SID {
+			resumed[id] = i
+		}
+	}
+	for _, id := range stored.SortedKeys(resumed) {
+		i := *resumed[id]
+		isEdit, err := replacesInterruptedRun(tx, r, &i)
+		if err != nil {
+			return err
+		}
+		// Stays keeps the interrupt closed, and tells later runs that its tool may have run. It can be set already, by a cancel
+		// that included the interrupts.
+		switch {
+		// Children of r start now to undo its effects. Another decision would build on things that are gone.
+		case r.Dispatch.OrZero().Cleanups > 0:
+			i.Stays = true
+		// r has replaced the interrupted run, so the interrupt remains closed. Its tool can have run only after an approval.
+		case isEdit:
+			i.Stays = i.Stays || i.ApprovedBy != stored.StreamID{}
+		case !i.Stays:
+			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
+		}
+		setInterrupt(tx, t, r.Thread, all, i)
+	}
+	return nil
+}

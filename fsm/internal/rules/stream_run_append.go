@@ -1,0 +1,127 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// The rule for POST on a run in the Durable Streams protocol. It appends the events in c.Messages, closes the run, or both.
+
+// appendRunStream decides about one append or close. The checks have a fixed order: unknown run, epoch, holder,
+// outdated producer, duplicate, ended, waiting, the producer's sequence, Stream-Seq, framing, grammar, inbox. It changes
+// nothing before all checks have passed.
+func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal == nil && err == nil {
+		refusal = mayWrite(r, c)
+	}
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	// producer is nil unless the request names an idempotent producer, which numbers its appends.
+	producer, refusal, err := checkProducer(tx, &r.LogHead, c.Producer)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if producer.repeated() {
+		return event.Result{Run: r.View(), Stream: producer.streamResult()}, nil
+	}
+	if r.Ended() {
+		// Closing an ended run again is no error.
+		if c.Close && len(c.Messages.Events) == 0 {
+			return event.Result{Run: r.View(), Stream: producer.streamResult()}, nil
+		}
+		return refuse(&event.StreamClosed{Tail: r.Tail}), nil
+	}
+	// A run takes no appends while it waits for its thread, a time, a user's message or a child.
+	if refusal := checkWaiting(r); refusal != nil {
+		return refuse(refusal), nil
+	}
+	if refusal := producer.checkSequence(); refusal != nil {
+		return event.Result{Refusal: refusal}, nil
+	}
+	// Stream-Seq is a text that a writer can send. It must grow with each append, compared byte by byte.
+	if last := r.Framing.StreamSeq; c.Seq != "" && last != "" && c.Seq <= last {
+		return refuse(&event.StreamSeqConflict{LastSeq: last}), nil
+	}
+	grammar, refusal, err := admitMessages(tx, r, &c.Messages)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	return writeMessages(tx, writableRun(tx, r), c, producer, grammar)
+}
+
+// mayWrite refuses a request that does not come from the run's writer. The right epoch is enough. Without an epoch, the
+// holder's name must match, which is possible only until the lease is released. If the run was never leased, everybody
+// can write.
+func mayWrite(r *stored.Run, c *event.AppendRunStream) event.Refusal {
+	switch {
+	case c.Epoch != nil && *c.Epoch != r.Epoch:
+		return &event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}
+	case c.Epoch != nil || r.Lease == "" || r.Ended():
+		return nil
+	case r.Lease == event.LeaseStateReleased:
+		return &event.EpochRequired{CurrentEpoch: r.Epoch}
+	case c.Holder != r.Holder:
+		return &event.LeaseHeld{Holder: r.Holder}
+	}
+	return nil
+}
+
+// admitMessages makes the checks of an append that depend on its events, and returns the state of the grammar after them.
+func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
+	grammar, refusal, err := checkMessages(tx, r, m)
+	if refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	if refusal, err := checkInterruptRefs(tx, r, m.Events, nil); refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	// If the run has timed out, the host's terminal event is refused, and the cluster ends the run as failed.
+	if refusal, err := checkLateEnd(tx, r, grammar); refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	// This comes last, because it can change the state. If the events take a user message from the run's inbox, the queued run
+	// that has brought the message ends.
+	refusal, err = takeInbox(tx, r, m.Events)
+	return grammar, refusal, err
+}
+
+// writeMessages applies an accepted append or close. r must be the overlay's copy of the run, which may be changed.
+func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, producer *producerCheck, grammar *event.Walk) (event.Result, error) {
+	first := r.Tail
+	addMessages(tx, r, &c.Messages)
+	r.UpdatedAt = tx.now
+	if grammar != nil {
+		if err := concludeEvents(tx, r, first, c.Messages.Events, grammar); err != nil {
+			return event.Result{}, err
+		}
+	}
+	if producer != nil {
+		if err := storeProducer(tx, &r.LogHead, producer, stored.Remembered{First: first, Tail: r.Tail}); err != nil {
+			return event.Result{}, err
+		}
+	}
+	if c.Seq != "" {
+		r.Framing.StreamSeq = c.Seq
+	}
+	// A writer that closes without a terminal event leaves the run open, and releases it for another host. Any other request
+	// renews the lease.
+	isHeldOrExpired := r.Lease.Placed()
+	if c.Close && !r.Ended() && isHeldOrExpired {
+		if err := releaseRun(tx, r, nil); err != nil {
+			return event.Result{}, err
+		}
+	} else {
+		reviveRun(tx, r)
+	}
+	isHeld := r.Lease == event.LeaseStateHeld
+	if c.LeaseMs > 0 && isHeld {
+		r.LeaseMs = c.LeaseMs
+	}
+	leaseChanged(tx, r, isHeld) // the time of a held lease begins again
+	return event.Result{
+		Appended: event.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested},
+		Run:      r.View(), Stream: producer.streamResult(),
+	}, nil
+}
