@@ -7,17 +7,16 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A call is a run's request for a child run. It can span several runs, because the child can be resumed and retried.
-// This file finds the run that decides the call's result. It also says what follows from a run that did not succeed: whether its
-// cleanup has begun, and whether the interrupts that it resumed open again.
+// A call is a run's request for a child run. It has a thread of its own, and can span several runs of that thread:
 //
-// Each call has its own thread, and the first child has that thread's id. A run with the status waiting has ended with an interrupt.
-// The runs of a call have a Dispatch.Caller: the run that has made the call. Dispatch.Stop says why the cluster has stopped a run
-// or has closed its interrupts, for example after a timeout.
+//	run 1   the child, which has the id of the thread. It ends with an interrupt: its status is waiting
+//	run 2   resumes that interrupt, and fails
+//	run 3   retries run 2, and completes
+//
+// The caller gets the result of run 3. This file finds that run. Apply and readers both use it, so that they agree.
 
-// FindCall returns the run that decides the call with that thread. This is the child or, after an interrupt, the run that
-// resumes it, or the retry of such a run. ended says whether the call has ended. If that run is deleted or was never created,
-// r is nil and the call has ended. Apply and readers use it, so that they agree.
+// FindCall returns the run that decides the call with that thread, and whether the call has ended. If that run is deleted or was
+// never created, r is nil and the call has ended.
 func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err error) {
 	r, err = s.FindRun(event.RunID(thread))
 	switch {
@@ -25,7 +24,7 @@ func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err e
 		return nil, true, nil
 	case err != nil:
 		return nil, false, err
-	case r.Thread != thread || r.Dispatch.OrZero().Caller == "": // somebody has chosen the same id
+	case r.Thread != thread || !hasCallerRun(r): // somebody has chosen the same id
 		return nil, true, nil
 	}
 	return followCall(s, r)
@@ -52,10 +51,8 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 				continue
 			}
 		}
-		// A run that has not failed decides the call. The call ends with that run, unless the run has ended with an interrupt
-		// that the cluster has not closed (StopNone).
 		if !r.Failed() {
-			return r, r.Ended() && (r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone), nil
+			return r, endsCall(r), nil
 		}
 		// The failure is the call's result, unless the next run of the thread retries r.
 		next, _, err := FindNext(s, r)
@@ -65,6 +62,17 @@ func followCall(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) 
 		r = next
 	}
 }
+
+// endsCall reports whether the call is over, given that r is its last run.
+func endsCall(r *stored.Run) bool {
+	if !r.Ended() {
+		return false
+	}
+	// After an interrupt, the call waits for a decision, unless the cluster has closed the interrupt, as it does after a timeout.
+	return r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone
+}
+
+func hasCallerRun(r *stored.Run) bool { return r.Dispatch.OrZero().Caller != "" }
 
 // findResumingRun follows a call from r through the later runs of its thread, as long as each ends with an interrupt. It returns
 // one of these:
@@ -81,12 +89,15 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 			continue
 		}
 		var next *stored.Run
-		// Skip runs that are no part of the call: those without a caller, such as a user's message in the child's thread, and those
-		// that are queued or were skipped (Unheard).
-		if next, err = s.RunOf(p.SID); err != nil || next.Dispatch.OrZero().Caller == "" || next.Dispatch.Unheard() {
+		if next, err = s.RunOf(p.SID); err != nil {
+			break
+		}
+		// Some runs are no part of the call: a user's message in the child's thread, and a run that has never got its turn.
+		if !hasCallerRun(next) || next.Dispatch.Unheard() {
 			continue
 		}
-		if r, deleted = next, false; r.Status != event.StatusWaiting {
+		r, deleted = next, false
+		if r.Status != event.StatusWaiting {
 			return r, r.Ended(), nil
 		}
 	}
@@ -98,19 +109,4 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 		}
 	}
 	return r, false, err
-}
-
-// CleanedUp reports whether the cleanup of a run that did not succeed has begun: a host has got one of its deferred children.
-// These are children that start only after the run's end, for example to undo its effects. The results of the run's steps can
-// then describe things that are gone. Apply and readers use it, so that they agree.
-func CleanedUp(s *State, r *stored.Run) bool {
-	// Cleanups is the number of deferred children that the run's end has made ready. If fewer still wait, a host has got one.
-	cleanups := r.Dispatch.OrZero().Cleanups
-	return cleanups > 0 && cleanups > len(s.OpenRuns.UnstartedCleanups(r.ID))
-}
-
-// ReopensInterrupts reports whether a run has resumed interrupts, which Answers counts, and did not succeed. Such interrupts
-// usually open again.
-func ReopensInterrupts(r *stored.Run) bool {
-	return r.Answers > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
 }

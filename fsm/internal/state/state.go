@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -14,45 +13,42 @@ import (
 // State is the result of the log up to one entry. Apply changes it one entry at a time, and readers never see a part of an entry.
 // They take references at one moment under Mu, and then read without it: see [State.ReadRun] and [State.HoldStore].
 type State struct {
-	// Mu protects the fields below, except those that are atomic, never change, or have their own lock. Apply holds it while it
-	// applies one entry, whose changes go into an overlay in memory. The flusher holds it when it freezes that overlay (a "cut"),
-	// and when it drops the overlay after writing it to Badger. Readers hold it shared while they take references.
+	// Apply holds Mu while it applies one entry. The flusher holds it when it freezes the overlay (a "cut"), and when it drops the
+	// frozen overlay after writing it to Badger. Readers hold it shared while they take references.
 	Mu      sync.RWMutex
 	Changed sync.Cond // on Mu: the frozen overlay was dropped, or the machine stops
 	Stopped error     // why the machine accepts no more entries
 
-	// layers has the overlays, the caches and Badger. The three lookups search them, the newest data first.
+	// The data that is read on demand, under Mu. layers has the overlays, the caches and Badger. The three lookups search them, the
+	// newest data first.
 	layers
 	runLookup
 	threadLookup
 	streamLookup
 
-	// The following are always in memory. Expiries has the plain streams that expire, and Subs the subscriptions. Packs reads
-	// the archive. Tasks is the queue of maintenance that readers request from the flusher.
+	// The data that is always in memory, under Mu.
 	OpenRuns  stored.OpenRuns
 	Locks     map[event.LockName]*stored.Lock
-	Sources   map[stored.StreamID]uint64 // for each run or plain stream that was forked: how many forks read its records
-	Expiries  stored.Expiries
+	Sources   map[stored.StreamID]uint64 // for each run or stream: how many other streams (forks) begin with its records
+	Expiries  stored.Expiries            // the streams that expire
 	Subs      stored.Subscriptions
 	Schedules stored.Schedules
-	Archive   *stored.Archive // the first change after a cut makes a copy, and later ones change that copy
-	Packs     PackSource      // never changed
-	Tasks     Tasks           // never changed
+	Archive   *stored.Archive // its setting and counts. The first change after a cut makes a copy, and later ones change that copy
 
-	// TouchIndex tells the search index that a run has changed. It never waits, and is never changed.
-	TouchIndex func(event.SID)
+	appliedAt time.Time // when the last entry was applied, by this node's clock
 
-	// AccessKeys has its own lock. Roster has the cluster's members and its level, which is the version of the rules that all of
-	// them support. Agents has the settings of each agent, such as a pause.
-	AccessKeys *AccessKeys
-	Roster     atomic.Pointer[event.Roster] // written under Mu
-	Agents     atomic.Pointer[event.Agents] // written under Mu
-
+	// These can be read without Mu. Roster and Agents are written under it.
+	Roster     atomic.Pointer[event.Roster] // the cluster's members and its level
+	Agents     atomic.Pointer[event.Agents] // the settings of each agent, such as a pause
+	AccessKeys *AccessKeys                  // has its own lock
 	// Deletions changes whenever deleted content may have reached this node's files: see fsm.Machine.Deletions. It is local to
 	// the node, so Apply never reads it.
 	Deletions atomic.Uint64
 
-	appliedAt time.Time // when the last entry was applied, by this node's clock
+	// These never change.
+	Packs      PackSource      // reads the archive
+	Tasks      Tasks           // the queue of maintenance that readers request from the flusher
+	TouchIndex func(event.SID) // tells the search index that a run has changed. It never waits
 
 	fatalOnce sync.Once
 	onFatal   func(error)
@@ -114,6 +110,9 @@ func (s *State) Change(apply func()) {
 	s.appliedAt = time.Now() // ClocksNow estimates the log's time from this
 }
 
+// Level returns the version of the rules that all members support.
+func (s *State) Level() event.Level { return s.Roster.Load().Level }
+
 // Meta returns the counts and clocks after the last entry. The caller must not hold Mu.
 func (s *State) Meta() stored.Meta {
 	s.Mu.RLock()
@@ -141,47 +140,3 @@ func (s *State) HoldStore() (*stored.Store, error) {
 
 // ErrClosed is the error of reads and waits after the machine was closed.
 var ErrClosed = fmt.Errorf("fsm: closed")
-
-// StopLocked makes the machine reject all further entries. The caller must hold Mu exclusively.
-func (s *State) StopLocked(err error) {
-	if s.Stopped == nil {
-		s.Stopped = err
-	}
-	s.Changed.Broadcast()
-}
-
-// Fatal stops the machine: it accepts no more entries, and its owner is notified once. It can be called with or without
-// Mu held. Therefore it uses its own goroutines, which end with the process.
-func (s *State) Fatal(err error) {
-	s.fatalOnce.Do(func() {
-		stopped := make(chan struct{})
-		go func() {
-			s.Mu.Lock()
-			s.StopLocked(err)
-			s.Mu.Unlock()
-			close(stopped)
-		}()
-		go func() {
-			select {
-			case <-stopped:
-			case <-time.After(stopTime):
-			}
-			s.onFatal(err)
-		}()
-	})
-}
-
-// stopTime is how long Fatal waits for Mu before it notifies the owner anyway. The holder of Mu may be waiting for the
-// hanging disk, because Badger starts no transaction while another one is being committed.
-const stopTime = time.Second
-
-// StopIfDamaged stops the machine when err is damage, and returns err.
-func (s *State) StopIfDamaged(err error) error {
-	if errors.Is(err, stored.ErrDamaged) {
-		s.Fatal(err)
-	}
-	return err
-}
-
-// Level returns the level that all members support.
-func (s *State) Level() event.Level { return s.Roster.Load().Level }
