@@ -13,14 +13,14 @@
 //
 // The database and the flush:
 //
-//	database   store.go, read_transaction.go, keys.go, codec.go, compress.go, meta.go, in_memory_state.go
+//	database   store.go, read_transaction.go, keys.go, stream_id.go, codec.go, compress.go, meta.go, in_memory_state.go
 //	flush      overlay*.go, flush_*.go, large_flush.go
 //
 // The replicated values:
 //
 //	runs       run*.go, framing_and_closing_events.go, producer.go
 //	records    segment*.go, compressed_records.go, change_feed.go
-//	threads    thread_head.go, interrupt.go
+//	threads    thread_head.go, thread_review.go, interrupt*.go
 //	scheduler  dispatch_codec.go, crash_loop_codec.go, job*.go, agent_settings.go, schedule_codec.go
 //	streams    stream_head.go, subscription.go
 //	cluster    cluster_members.go, access_key.go, named_lock.go
@@ -30,13 +30,13 @@
 //
 //	in memory  open_runs.go, call_tree.go, queued_message_inbox.go, concurrency_*.go, timeouts.go, schedule_index.go, stream_expiry.go
 //	names      name_*.go, hash_set.go: which ids exist, and the proof that an id does not
-//	indexes    label_index.go, ended_index.go, thread_id_index.go, root_thread_index.go, archive_queue.go, index_progress.go,
+//	indexes    label_index.go, ended_index.go, thread_id_index.go, root_thread_index*.go, archive_queue.go, index_progress.go,
 //	           start_time_lookup.go
 //	caches     checkpoint.go, thread_summary.go
 //
 // Work on the whole state:
 //
-//	deletion   tombstone_scan.go, forget.go, deleted_leftovers.go, deleted_content_scan.go
+//	deletion   tombstone_scan.go, forget*.go, deleted_leftovers.go, deleted_content_scan.go
 //	copies     export*.go, snapshot_import.go, backup*.go
 //	checks     integrity_check*.go, verify.go, state_digest.go
 //

@@ -27,7 +27,7 @@ func (s *Store) Write(o *Overlay, alive func()) error {
 	// A root thread is one whose newest run is no child (root_thread_index.go). Their index is written first, because w.Overlay ends
 	// with the meta, which must be the last pair.
 	if len(o.Threads) > 0 && s.keepsRootThreads() {
-		if err := s.View(func(txn *badger.Txn) error { return w.rootThreads(txn, o) }); err != nil {
+		if err := s.View(func(txn *badger.Txn) error { return w.writeRootThreads(txn, o) }); err != nil {
 			return err
 		}
 	}

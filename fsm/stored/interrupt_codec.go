@@ -1,0 +1,106 @@
+package stored
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/encoding"
+)
+
+// Each version of a stored [Interrupt] adds fields, and only clusters of some level have it.
+const (
+	interruptVersion         = 1
+	interruptVersionTerms    = 2 // event.LevelRetries: Terms
+	interruptVersionStays    = 3 // event.LevelEndings: Stays. It has no byte for that: the version itself means true
+	interruptVersionApproval = 4 // event.LevelLifetimes: Terms.ExpectsApproval, in the same way
+	interruptVersionCall     = 5 // event.LevelConversations: Call, ApprovedBy, Pinned and FormerAsker
+)
+
+var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
+
+// Encode returns the stored form.
+//
+// Layout:
+//
+//   - version: u8: 1; 2 with Terms; 3 with Stays, in the layout of 2; 4 with Terms.ExpectsApproval; 5 with Call, ApprovedBy,
+//     Pinned or FormerAsker
+//   - from version 2: Terms.ExpiresAt varint; Terms.NeedsWrite flag
+//   - from version 4: Stays flag
+//   - in version 5: Terms.ExpectsApproval flag; Call str; Pinned flag; ApprovedBy and FormerAsker, each a stream id (sid) of
+//     16 bytes
+//   - id: str
+//   - interrupted run: str; its sid, 16 bytes; offset of its RUN_FINISHED uvarint; position in its list uvarint
+//   - status: u8: 0 pending, 1 resolved, 2 cancelled
+//   - resuming run: str; its sid, 16 bytes, zeros while pending or if the cluster has cancelled it; offset of its
+//     RUN_STARTED uvarint
+func (i *Interrupt) Encode() []byte {
+	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
+	version := i.oldestVersion()
+	e.Byte(version)
+	if version >= interruptVersionTerms {
+		e.Varint(int64(i.Terms.ExpiresAt))
+		e.Flag(i.Terms.NeedsWrite)
+	}
+	if version >= interruptVersionApproval {
+		e.Flag(i.Stays)
+	}
+	if version == interruptVersionCall {
+		e.Flag(i.Terms.ExpectsApproval)
+		e.Text(i.Call)
+		e.Flag(i.Pinned)
+		e.Raw(i.ApprovedBy[:])
+		e.Raw(i.FormerAsker[:])
+	}
+	e.Text(i.ID)
+	e.Text(string(i.Asked))
+	e.Raw(i.AskedBy[:])
+	e.Uvarint(uint64(i.AskedAt))
+	e.Uvarint(i.Index)
+	e.Byte(NumberOf(interruptStatuses, i.Status))
+	e.Text(string(i.Answerer))
+	e.Raw(i.Answered[:])
+	e.Uvarint(uint64(i.AnswerAt))
+	return e.B
+}
+
+// oldestVersion returns the oldest version that has all fields in use, so that older nodes can read the value.
+func (i *Interrupt) oldestVersion() byte {
+	switch {
+	case i.Call != "" || i.ApprovedBy != StreamID{} || i.Pinned || i.FormerAsker != StreamID{}:
+		return interruptVersionCall
+	case i.Terms.ExpectsApproval:
+		return interruptVersionApproval
+	case i.Stays:
+		return interruptVersionStays
+	case i.Terms != event.Terms{}:
+		return interruptVersionTerms
+	}
+	return interruptVersion
+}
+
+func decodeInterrupt(b []byte) (*Interrupt, error) {
+	d := Decoder{encoding.Read(b)}
+	i := new(Interrupt)
+	switch v := d.Byte(); v {
+	case interruptVersion:
+	case interruptVersionTerms, interruptVersionStays:
+		i.Terms, i.Stays = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}, v == interruptVersionStays
+	case interruptVersionApproval:
+		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag(), ExpectsApproval: true}
+		i.Stays = d.Flag()
+	case interruptVersionCall:
+		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}
+		i.Stays, i.Terms.ExpectsApproval = d.Flag(), d.Flag()
+		i.Call, i.Pinned = d.Text(), d.Flag()
+		copy(i.ApprovedBy[:], d.Take(16))
+		copy(i.FormerAsker[:], d.Take(16))
+	default:
+		return nil, unknownVersion("an interrupt", v, interruptVersionCall)
+	}
+	i.ID, i.Asked = d.Text(), event.RunID(d.Text())
+	copy(i.AskedBy[:], d.Take(16))
+	i.AskedAt, i.Index = event.Offset(d.Uvarint()), d.Uvarint()
+	i.Status = readEnum(&d, interruptStatuses)
+	i.Answerer = event.RunID(d.Text())
+	copy(i.Answered[:], d.Take(16))
+	i.AnswerAt = event.Offset(d.Uvarint())
+	return i, d.done("interrupt")
+}
