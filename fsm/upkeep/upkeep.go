@@ -46,61 +46,38 @@ type EndedIndex struct {
 type Chores struct {
 	Host
 
-	underLoad bool         // the node is under load: the last tick had something to flush
-	labelled  bool         // the index of labels is complete
-	swept     event.Offset // the change feed is trimmed up to this offset
-	idleAt    uint64       // the value of Flushed when no task had work; ^uint64(0) until then
-	until     time.Time    // when a sweep stops starting new logs; zero: no limit
+	underLoad bool      // the last tick had something to flush
+	idleAt    uint64    // the value of Flushed when no task had work, or neverIdle
+	until     time.Time // the end of the time for this tick; zero: no limit
 
-	// The to-do lists. A [backlog] is a list in Badger, with one key (a "mark") for each log that needs work.
-	//   - doomed: deleted runs.
-	//   - folds: deleted runs whose records must stay, because forks still read them. The sweep removes only the checkpoints
-	//     (stored projections) of their threads.
-	//   - streams: deleted streams.
-	//   - unmerged: ended runs whose segments are not merged yet.
-	//   - forgotten: runs whose ids were forgotten.
-	doomed, folds, streams, unmerged, forgotten backlog
+	// The to-do lists of the tasks. Each is in Badger, and has one key for each log that needs the work.
+	doomed    backlog // deleted runs
+	folds     backlog // deleted runs whose records other streams still read. Only the stored projections of their threads are removed
+	streams   backlog // deleted streams
+	forgotten backlog // deleted runs whose ids are free again
+	unmerged  backlog // ended runs whose segments are not merged yet
 
-	merging   stored.Merging
-	reclaimer reclaimer
+	// The progress of other tasks.
+	labelled      bool         // the index of labels is complete
+	feedTrimmedTo event.Offset // the change feed is trimmed up to this offset
+	merging       stored.Merging
+	reclaimer     reclaimer // frees the disk space of removed keys
 }
+
+// neverIdle is no index of the log, so the first call of Work tries all tasks.
+const neverIdle = ^uint64(0)
 
 // New returns the maintenance of a store that was opened.
 func New(h Host) *Chores {
-	return &Chores{Host: h, idleAt: ^uint64(0), doomed: newBacklog(stored.KeyDoomed), folds: newBacklog(stored.KeyDoomedFolds), forgotten: newBacklog(stored.KeyForgotten),
-		streams: newBacklog(stored.KeyDoomedStream), unmerged: newBacklog(stored.KeyUnmerged), reclaimer: reclaimer{store: h.Store.DB, log: h.Log, collected: time.Now()}}
-}
-
-// Stop asks the running work to end.
-func (c *Chores) Stop() { c.reclaimer.stop() }
-
-// Owed returns the approximate size of the removed data whose disk space is not free yet. If the reclaimer has not yet loaded the
-// work that was left when the node stopped, Owed makes it do so.
-func (c *Chores) Owed() (int64, error) {
-	err := c.reclaimer.resume()
-	return c.reclaimer.removed, err
-}
-
-// NoteLoad records that changes wait for a later flush.
-func (c *Chores) NoteLoad() { c.underLoad = true }
-
-// NoteFlushed gets the overlay that a flush has written, or nil if there was nothing to flush. For each deleted, forgotten or
-// ended log, a flush writes a mark into a backlog. NoteFlushed tells those backlogs that they must search again.
-func (c *Chores) NoteFlushed(o *stored.Overlay) {
-	if c.underLoad = o != nil; !c.underLoad {
-		return
-	}
-	// Doomed are the newly deleted runs. Swept are deleted runs that no fork reads any more.
-	gone := len(o.Doomed) > 0 || len(o.Swept) > 0
-	c.doomed.added = c.doomed.added || gone
-	c.folds.added = c.folds.added || gone
-	c.forgotten.added = c.forgotten.added || len(o.ForgottenRuns) > 0
-	c.streams.added = c.streams.added || len(o.DoomedStreams) > 0
-	for _, change := range o.Changed {
-		c.unmerged.added = c.unmerged.added || change&stored.ChangeEnded != 0
-		if change&stored.ChangeRetained != 0 {
-			c.Ended.Moved.Store(true)
-		}
+	return &Chores{
+		Host:      h,
+		idleAt:    neverIdle,
+		doomed:    newBacklog(stored.KeyDoomed),
+		folds:     newBacklog(stored.KeyDoomedFolds),
+		streams:   newBacklog(stored.KeyDoomedStream),
+		forgotten: newBacklog(stored.KeyForgotten),
+		unmerged:  newBacklog(stored.KeyUnmerged),
+		reclaimer: reclaimer{store: h.Store.DB, log: h.Log, collected: time.Now()},
 	}
 }
 
@@ -125,7 +102,11 @@ func (c *Chores) Work() (worked bool) {
 		more := true
 		for more && time.Now().Before(c.until) {
 			// The tasks are in order of priority: each step goes to the first one that has work.
-			more = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.SweepChanges, c.IndexEnded, c.IndexThreads, c.indexRootThreads, c.IndexLabels, c.MergeEnded)
+			more = c.Step(
+				c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.SweepChanges,
+				c.IndexEnded, c.IndexThreads, c.indexRootThreads, c.IndexLabels,
+				c.MergeEnded,
+			)
 		}
 		if !more {
 			c.idleAt = flushed
@@ -152,3 +133,40 @@ func (c *Chores) Step(todo ...func() (bool, error)) bool {
 	}
 	return false
 }
+
+// hasTimeLeft reports whether a step may begin with a further log.
+func (c *Chores) hasTimeLeft() bool { return c.until.IsZero() || time.Now().Before(c.until) }
+
+// NoteLoad records that changes wait for a later flush.
+func (c *Chores) NoteLoad() { c.underLoad = true }
+
+// NoteFlushed gets the overlay that a flush has written, or nil if there was nothing to flush. It tells the to-do lists to which the
+// flush has added keys that they must search again.
+func (c *Chores) NoteFlushed(o *stored.Overlay) {
+	c.underLoad = o != nil
+	if o == nil {
+		return
+	}
+	// Doomed are the newly deleted runs. Swept are deleted runs whose records no other stream reads any more.
+	gone := len(o.Doomed) > 0 || len(o.Swept) > 0
+	c.doomed.added = c.doomed.added || gone
+	c.folds.added = c.folds.added || gone
+	c.forgotten.added = c.forgotten.added || len(o.ForgottenRuns) > 0
+	c.streams.added = c.streams.added || len(o.DoomedStreams) > 0
+	for _, change := range o.Changed {
+		c.unmerged.added = c.unmerged.added || change&stored.ChangeEnded != 0
+		if change&stored.ChangeRetained != 0 {
+			c.Ended.Moved.Store(true)
+		}
+	}
+}
+
+// Owed returns the approximate size of the removed data whose disk space is not free yet. That includes what was left when the
+// node last stopped.
+func (c *Chores) Owed() (int64, error) {
+	err := c.reclaimer.resume()
+	return c.reclaimer.removed, err
+}
+
+// Stop asks the running work to end.
+func (c *Chores) Stop() { c.reclaimer.stop() }
