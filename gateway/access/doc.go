@@ -3,7 +3,7 @@
 //   - credential.go reads and verifies keys and tickets
 //   - permission.go decides what a set of grants allows
 //   - caller_checks.go has the checks that handlers call, such as whether the caller may read a run
-//   - command_rules.go checks every command before it is proposed, whatever route it comes from
+//   - command_rules*.go check every command before it is proposed, whatever route it comes from
 //   - fixed_values.go gives a new run the values that a grant fixes
 //   - untrusted_events.go limits the first events of a caller without write
 //   - route_permissions.go has the permission checks. Each route names one of them

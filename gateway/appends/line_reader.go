@@ -16,17 +16,17 @@ type lineReader struct {
 	ctx  context.Context
 	body io.Reader
 
-	buf      []byte
-	from, to int    // buf[from:to] is the part of the next line that has arrived
-	free     func() // returns the memory of a large line to its budget; nil: buf is small
-	skipping error  // the rest of the line is ignored because of this error
-	last     int    // the length of the previous line
+	buf        []byte
+	from, to   int    // buf[from:to] is the part of the next line that has arrived
+	free       func() // returns the memory of a large line to its budget; nil: buf is small
+	skipping   error  // the rest of the line is ignored because of this error
+	lastLength int    // of the previous line
 }
 
 // rawLine is a line as it was sent, without its line break.
 type rawLine struct {
-	bytes []byte // valid until the next call of read. If free is not nil, they stay valid after it
-	free  func() // can be nil
+	bytes []byte // of a short line: valid until the next call of read
+	free  func() // of a long line: returns its memory to the budget. nil for a short line
 	err   error  // the line could not be read
 }
 
@@ -41,20 +41,18 @@ const (
 func (r *lineReader) read(lines []rawLine) ([]rawLine, error) {
 	r.makeRoom()
 	n, err := r.body.Read(r.buf[r.to:])
-	// part has the new bytes that were not scanned yet, and always begins at r.to. Each round takes one line and its line break
-	// from the start of part, and moves r.to behind them. Bytes without a line break wait for the next read.
-	for part := r.buf[r.to : r.to+n]; len(part) > 0; part = r.buf[r.to:][:len(part)] {
-		end := bytes.IndexByte(part, '\n')
-		if end < 0 {
-			r.to += len(part)
+	filled := r.to + n
+	for {
+		untilBreak := bytes.IndexByte(r.buf[r.to:filled], '\n')
+		if untilBreak < 0 {
 			break
 		}
-		r.to += end
+		r.to += untilBreak
 		lines = append(lines, r.finishLine())
-		r.to++
+		r.to++ // the line break
 		r.from = r.to
-		part = part[end+1:]
 	}
+	r.to = filled // the rest is the beginning of the next line
 	if errors.Is(err, io.EOF) && (r.to > r.from || r.skipping != nil) {
 		lines = append(lines, r.finishLine())
 	}
@@ -64,7 +62,7 @@ func (r *lineReader) read(lines []rawLine) ([]rawLine, error) {
 // finishLine returns the line that has arrived, and resets the reader for the next one.
 func (r *lineReader) finishLine() rawLine {
 	t := rawLine{bytes.TrimSpace(r.buf[r.from:r.to]), r.free, r.skipping}
-	r.free, r.skipping, r.last = nil, nil, r.to-r.from
+	r.free, r.skipping, r.lastLength = nil, nil, r.to-r.from
 	return t
 }
 
@@ -74,9 +72,9 @@ func (r *lineReader) makeRoom() {
 	if r.skipping != nil {
 		have = nil
 	}
-	// Reuse the buffer if it has room and still belongs to the reader. A large buffer without r.free has been handed over
-	// with its line.
-	if len(r.buf) > 0 && len(have) < len(r.buf) && (len(r.buf) == smallBytes || r.free != nil) {
+	// A large buffer without r.free has been handed over with its line.
+	ownsBuffer := len(r.buf) == smallBytes || r.free != nil
+	if ownsBuffer && len(have) < len(r.buf) {
 		r.from, r.to = 0, copy(r.buf, have)
 		return
 	}
@@ -86,22 +84,27 @@ func (r *lineReader) makeRoom() {
 	}
 	size := smallBytes
 	if len(have) >= smallBytes {
-		// The extra byte is for the line break of a line with the greatest allowed length.
-		size = min(2*len(have), maxLineBytes+1)
-		// If the last line was longer, allocate its length and a bit more at once. Lines are often alike, and each doubling
-		// is a copy. A last line above the size limit of one append's events is not used as such an estimate.
-		if len(have) <= r.last && r.last <= event.MaxBatchBytes {
-			size = r.last + r.last/16
-		}
+		size = r.largeBufferSize(len(have))
 		r.release()
 		free, err := request.TakeRoom(r.ctx, size)
-		if r.free = free; err != nil {
+		r.free = free
+		if err != nil {
 			r.skip(err)
 			have, size = nil, smallBytes
 		}
 	}
 	r.buf = append(make([]byte, 0, size), have...)[:size]
 	r.from, r.to = 0, len(have)
+}
+
+// largeBufferSize returns the size of the next buffer for a long line, of which have bytes have arrived.
+func (r *lineReader) largeBufferSize(have int) int {
+	// Lines are often alike, and each doubling is a copy. So expect a bit more than the previous line, unless that was larger than
+	// the events of one append may be.
+	if have <= r.lastLength && r.lastLength <= event.MaxBatchBytes {
+		return r.lastLength + r.lastLength/16
+	}
+	return min(2*have, maxLineBytes+1) // the longest line and its line break
 }
 
 // skip ignores the rest of the current line.

@@ -21,8 +21,8 @@ const smallValueBytes = 128 << 10
 // small response never waits behind the computation of transcripts.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
 	ctx, held := c.Request.Context(), &reservation{folds: f, deadline: time.Now().Add(f.wait)}
-	defer held.free() // gives the memory back
-	defer held.end()  // runs first, so that a read that is still running reserves no more
+	defer held.freeBytes() // gives the memory back
+	defer held.endBuild()  // runs first, so that a read that is still running reserves no more
 	b, err := marshal(read(memory.WithBudget(ctx, held.reserve)))
 	// The value is large, but read has reserved nothing, so reserve its size now. That can fail, so it is done only for a
 	// GET. After a write, an error would wrongly say that nothing was written.

@@ -15,7 +15,7 @@ import (
 func readAll(r io.Reader) (events []event.Event, err error) {
 	s := &eventStream{r: r}
 	for {
-		p := s.piece()
+		p := s.readPiece()
 		events = append(events, p.events...)
 		if p.end {
 			return events, nil

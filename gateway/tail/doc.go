@@ -1,4 +1,4 @@
-// Package tail serves the events of a run, and the stream of changes of all runs (change_feed.go). All responses come
+// Package tail serves the events of a run, and the stream of changes of all runs (change_feed*.go). All responses come
 // from this node's own state.
 //
 // api.go chooses the form of the response: one JSON page (page.go), or a tail that sends server-sent events or lines
