@@ -15,7 +15,7 @@ from ._remaining_history import RemainingHistory
 from ._scope_history import HistoryEntry, scope_of
 
 
-class DivergenceTimer:
+class MissingCallTimer:
     """Limits how long the replay of one scope waits for the next entry of its history."""
 
     def __init__(

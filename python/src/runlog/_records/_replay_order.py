@@ -20,7 +20,7 @@ from .._api_types import JsonObject
 from ._dropped_model_calls import RecordedModelCalls, is_model_call
 from ._event_loop_turns import after_reactions, has_work, let_code_run
 from ._fatal_state import FatalState
-from ._missing_call_timer import DivergenceTimer
+from ._missing_call_timer import MissingCallTimer
 from ._optional_result_order import OptionalResults
 from ._same_name_warning import EarlyCalls
 from ._scope_history import HistoryEntry
@@ -72,7 +72,7 @@ class ReplayOrder(StepsByName):
         self._replaying = bool(entries)
         self._pausing = False  # whether the replay pauses, so that the code can react to a stored result
         self._blocked: dict[object, asyncio.Future[None]] = {}  # by the `key` of `_block`
-        self._divergence_timer = DivergenceTimer(self._history, replies, fatal, self._blocked)
+        self._missing_call_timer = MissingCallTimer(self._history, replies, fatal, self._blocked)
         self._last_yielding_task: object = None  # in `_take_next`
 
     def call(self, name: str) -> JsonObject:
@@ -225,9 +225,9 @@ class ReplayOrder(StepsByName):
             self._pausing = True
             after_reactions(self._hand_over)
         elif not self._blocked:  # no step is blocked, so the code may still be working
-            self._divergence_timer.stop()
-        elif not self._divergence_timer.is_running:
-            self._divergence_timer.start(front, self._time_to_repeat(front))
+            self._missing_call_timer.stop()
+        elif not self._missing_call_timer.is_running:
+            self._missing_call_timer.start(front, self._time_to_repeat(front))
 
     def _hand_over(self) -> None:
         """Gives the next stored result to its step, or ends the replay if none is left."""
@@ -249,7 +249,7 @@ class ReplayOrder(StepsByName):
 
     def _skip_repeated(self) -> None:
         if self._history.skip_replayed():
-            self._divergence_timer.stop()
+            self._missing_call_timer.stop()
 
     def _consume_result(self) -> str:
         """Removes the result at the front of the history, and returns the name of its step."""

@@ -11,14 +11,13 @@ The *namespace* of `inner` is `outer:TASK_ID|inner:TASK_ID`, and `outer` is *aro
 """
 
 import asyncio
-import re
 import uuid
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 
 from .._steps._execution import Execution
-from ._namespaces import graph_of, node_namespace
+from ._namespaces import graph_of, node_namespace, without_task_ids
 from ._state._runtime_context import RuntimeContexts
 
 
@@ -124,7 +123,6 @@ class DrainHandler(BaseCallbackHandler):
         """
         around = []
         for node in [*self._must_finish]:
-            without_task_ids = re.sub(r":[^|]*", "", node)
-            if f"{namespace}|".startswith((f"{node}|", without_task_ids + "|")):
+            if f"{namespace}|".startswith((f"{node}|", f"{without_task_ids(node)}|")):
                 around.append(node)
         return around

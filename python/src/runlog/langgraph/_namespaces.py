@@ -4,6 +4,7 @@ A *namespace* is the path of a running graph node, such as `outer:TASK_ID|inner:
 of the graph node that calls it. The namespace of the outermost graph is empty.
 """
 
+import re
 from typing import Any
 
 from langgraph.pregel import Pregel
@@ -17,6 +18,11 @@ OUTERMOST = ""
 def graph_of(namespace: str) -> str:
     """Returns the namespace of the graph to which a graph node belongs."""
     return namespace.rpartition("|")[0]
+
+
+def without_task_ids(namespace: str) -> str:
+    """Returns `outer|inner` for `outer:TASK_ID|inner:TASK_ID`. That names the same subgraph in all its calls."""
+    return re.sub(r":[^|]*", "", namespace)
 
 
 def node_namespace(details: dict[str, Any]) -> str | None:

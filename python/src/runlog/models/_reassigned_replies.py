@@ -19,7 +19,7 @@ AMBIGUOUS_REQUESTS = (
 )
 
 
-class ReusedReply(NamedTuple):
+class ReassignedReply(NamedTuple):
     """A stored reply that this host has given to another request than the recorded one."""
 
     recorded: Digests

@@ -18,7 +18,7 @@ from .._errors import RunlogError
 from .._records._dropped_model_calls import RecordedModelCalls, is_model_call
 from .._records._journal import Journal
 from .._records._scope_history import entries_of
-from ._reassigned_replies import AMBIGUOUS_REQUESTS, ReusedReply
+from ._reassigned_replies import AMBIGUOUS_REQUESTS, ReassignedReply
 from ._request_recognition import Digests
 from ._request_similarity import Fit, fit_of
 
@@ -51,7 +51,7 @@ class StepNames:
         self._journal, self._model_calls = journal, model_calls
         self._untaken_steps = _recorded_steps(journal, prefix)
         self._waiting_requests = Counter[Digests]()  # those in `_let_siblings_choose`
-        self._reused_replies: list[ReusedReply] = []
+        self._reassigned_replies: list[ReassignedReply] = []
 
     async def name_for(self, request: Digests) -> str:
         """Returns the name of a request's step, which the caller must begin at once. It can raise `steps_diverged`."""
@@ -59,7 +59,7 @@ class StepNames:
         if is_changed:
             await self._let_siblings_choose(request)
             best_fit = _best_fit(request, self._candidates(request))
-            for reply in self._reused_replies:
+            for reply in self._reassigned_replies:
                 reply.check_against(request, best_fit)
 
         candidates = self._candidates(request)
@@ -72,7 +72,7 @@ class StepNames:
                 if step.name in self._model_calls.droppable | self._model_calls.dropped:
                     return _name_of(request)  # nothing depends on the stored reply, so call the model again
                 raise RunlogError("steps_diverged", AMBIGUOUS_REQUESTS)
-            self._reused_replies.append(ReusedReply(recorded=step.digests, receiver=request))
+            self._reassigned_replies.append(ReassignedReply(recorded=step.digests, receiver=request))
         self._untaken_steps.remove(step)
         return _name_of(step.digests)
 
@@ -84,7 +84,7 @@ class StepNames:
             while candidates := self._candidates(request):
                 fit = fit_of(request, candidates[0].digests)
                 # If another request has already changed as much, a better fit is unlikely to come. So wait less.
-                is_usual = any(reply.fit <= fit for reply in self._reused_replies)
+                is_usual = any(reply.fit <= fit for reply in self._reassigned_replies)
                 if time.monotonic() - began >= (_SHORT_WAIT if is_usual else MAX_SIBLING_WAIT):
                     return
                 await asyncio.sleep(_SHORT_WAIT)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
 
-from .._namespaces import node_namespace
+from .._namespaces import graph_of, node_namespace
 
 
 class _Node(NamedTuple):
@@ -35,7 +35,7 @@ class WriteOrder(BaseCallbackHandler):
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
             # A node's namespace is `outer:TASK_ID|inner:TASK_ID`. The part before the last `|` is that of its graph.
-            graph, task_id = namespace.rpartition("|")[0], namespace.rpartition(":")[2]
+            graph, task_id = graph_of(namespace), namespace.rpartition(":")[2]
             with self._changed:
                 self._running[run_id] = _Node(graph, details["metadata"]["langgraph_step"], task_id)
 

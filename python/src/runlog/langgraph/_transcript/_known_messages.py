@@ -8,7 +8,6 @@ Each `namespace` here is the path of a running subgraph, such as `outer:TASK_ID|
 """
 
 import dataclasses
-import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -128,8 +127,3 @@ class KnownMessages:
             return Correction(id=str(key), before=before, later=later, after=None)
         after = visible_form(replacement)
         return Correction(id=str(key), before=before, later=later, after=after, content=replacement.content)
-
-
-def without_task_ids(namespace: str) -> str:
-    """Returns `outer|inner` for `outer:TASK_ID|inner:TASK_ID`. That names the same subgraph in all its calls."""
-    return re.sub(r":[^|]*", "", namespace)

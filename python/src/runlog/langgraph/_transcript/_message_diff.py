@@ -16,8 +16,9 @@ from typing import Any, NamedTuple
 from langchain_core.messages import BaseMessage
 
 from .._channel_messages import Key, keyed_messages
+from .._namespaces import without_task_ids
 from ._edited_tool_calls import corrections_in_writes
-from ._known_messages import Channel, KnownMessage, KnownMessages, MessagesByChannel, without_task_ids
+from ._known_messages import Channel, KnownMessage, KnownMessages, MessagesByChannel
 from ._message_corrections import Correction
 from ._messages_to_ag_ui import VisibleMessage, visible_form
 from ._retracted_messages import is_text, removed_by, retracted

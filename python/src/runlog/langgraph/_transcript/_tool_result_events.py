@@ -14,7 +14,8 @@ from ..._api_types import JsonObject
 from ..._events import CANCELLED, INTERRUPTED, TIMED_OUT, of_subagent, result_event
 from ..._steps._execution import Execution
 from ..._tool_call_ids import logged_id
-from ._known_messages import KnownMessages, without_task_ids
+from .._namespaces import without_task_ids
+from ._known_messages import KnownMessages
 from ._message_corrections import Correction
 from ._messages_to_ag_ui import text_of, visible_form
 
