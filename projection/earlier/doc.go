@@ -9,12 +9,13 @@
 // again. The effect belongs to the tool call and not to that run, so the next run must not repeat it. [Find] tells the host of
 // the next run what has begun, what has finished, and what may run again. Begin with steps_after_interrupt.go.
 //
-//	interrupts.go       decides which runs count
-//	run_journal.go      reads the records of one run
-//	tool_calls.go       finds the tool calls to which they belong
-//	tool_decision_comparison.go   compares the decisions of two runs about a call
-//	step_merge.go       merges the records of several runs
-//	continued_steps.go  builds the result
+//	interrupts.go                decides which runs count
+//	run_journal.go               reads the records of one run
+//	tool_steps.go                picks the steps of tools among them
+//	tool_calls.go                finds the tool calls to which these belong, with transcript_cache.go
+//	tool_decision_comparison.go  compares the decisions of two runs about a call
+//	step_merge.go                merges the records of several runs
+//	continued_steps.go           builds the result, with continued_tool_results.go
 //
 // # Retries
 //
@@ -22,14 +23,15 @@
 // [PlanRetry] says whether there can be a retry. To undo a record means to leave it out, so that its step runs again. Begin
 // with retry.go.
 //
-//	retry_chain_history.go       goes through the chain, and reads each run with failed_run_events.go and retry_record.go
-//	scope_tree.go        arranges the records in a tree, with scope_tree_step.go and cancelled_steps.go
-//	failure_cause.go     finds the failures that have ended the agent
-//	handled_failures.go  finds the steps without which the agent has gone on, from the evidence of scope_progress.go
-//	steps_to_rerun.go    decides what runs again
-//	retry_undo_records.go        marks the records of these steps
-//	retry_affected_steps.go      lists the steps that run again, and those that stay by a guess
-//	retry_from_step.go   goes back to a step, with what retry_timeline.go has recorded
+//	retry_chain_history.go   goes through the chain, and reads each run with failed_run_*.go and retry_record.go
+//	scope_tree.go            arranges the records in a tree, with scope_tree_step.go, scope_moment.go and cancelled_steps.go
+//	failure_cause.go         finds the failures that have ended the agent, and failure_report.go describes them
+//	handled_failures.go      finds the steps without which the agent has gone on, with scope_progress.go and step_timeouts.go
+//	steps_to_rerun.go        decides what runs again
+//	retry_undo_records.go    marks the records of these steps
+//	retry_affected_steps.go  lists the steps that run again, and those that stay by a guess
+//	retry_from_step.go       goes back to a step, with retry_timeline.go and retry_from_step_checks.go
+//	retry_host_records.go    returns the records to the host
 //
 // Both cases use record_parsing.go, record_content.go and step_name_parsing.go.
 //

@@ -7,115 +7,119 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A user can retry a failed run from a chosen step. The retry then goes back to the start of that step, which is the "cut".
+// A user can retry a failed run from a chosen step. The retry then goes back to the start of that step, the "cut", which can lie
+// in any of the failed runs before it. This file records when things happened in these runs, so that they can be reverted. A
+// time is here a position: the number of step records until then.
 //
-// A "chain" is the first failed run with its failed retries. The cut can lie in any run of the chain, so going back must also
-// revert what the retries after the cut did to the step records. A retry does two things to them:
-//
-//   - It leaves some out, so that its host does not get them. They are "undone".
-//   - It marks some as "optional": the agent need not call these steps.
-//
-// So this file records when each of these things happened, and when each message and tool call was written.
+// For example, run 1 has four records: "charge" begins and fails, "log" begins and succeeds. Its retry leaves the failure out, so
+// that record is "undone" at position 4. The retry fails, too, and the user retries from "log". That cut is at position 2, before
+// the first retry. So the failure of "charge" counts again.
 
-// timeline is the history of a chain. A position in it is the number of step records until then.
+// timeline is the history of a failed run and its failed retries, the "chain".
 type timeline struct {
-	records  []*retryRecord        // also those that a retry has undone
-	messages map[string]int        // the position of each message's last event
-	calls    map[string][]*callUse // by id, the oldest first. Models use ids again
-	takenAt  int                   // when a run last took a message from its inbox (failed_run_events.go). No cut can precede it
+	records       []*retryRecord        // also those that a retry has undone
+	messages      map[string]int        // the position of each message's last event
+	calls         map[string][]*callUse // by id, the oldest first. Models use ids again
+	lastInboxTake int                   // when the agent last took a user message from its inbox
 }
 
 // callUse is a tool call that is in the conversation.
 type callUse struct {
-	madeAt    int // the position of its END, or of its start until then; 0 for a call of a run before the chain
+	madeAt    int // the position of its END, or of its start until then
 	resultAt  int // the position of its last result
 	hasResult bool
 }
+
+// beforeChain is the madeAt of a call that a run before the chain has made.
+const beforeChain = 0
 
 func newTimeline() timeline {
 	return timeline{messages: map[string]int{}, calls: map[string][]*callUse{}}
 }
 
-func (l *timeline) now() int { return len(l.records) }
+func (t *timeline) now() int { return len(t.records) }
+
+func (t *timeline) addInboxTake() { t.lastInboxTake = t.now() }
 
 // addEvent records the position of an event that writes a message or a call.
-func (l *timeline) addEvent(typ, message, call string, raw []byte) {
+func (t *timeline) addEvent(typ, message, call string, raw []byte) {
 	switch typ {
 	case "TEXT_MESSAGE_START", "TEXT_MESSAGE_CHUNK", "TEXT_MESSAGE_END", "REASONING_MESSAGE_START", "REASONING_MESSAGE_CHUNK", "REASONING_MESSAGE_END":
-		l.messages[message] = l.now()
+		t.messages[message] = t.now()
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
 		// A call without a result continues. After a result, the same id means a new call.
-		if last := l.lastUse(call); call != "" && (last == nil || last.hasResult) {
-			l.calls[call] = append(l.calls[call], &callUse{madeAt: l.now()})
+		if last := t.lastUse(call); call != "" && (last == nil || last.hasResult) {
+			t.calls[call] = append(t.calls[call], &callUse{madeAt: t.now()})
 		}
 	case "TOOL_CALL_END":
 		if isTrue(scan.Member(raw, "metadata"), event.WithdrawnKey) {
-			l.withdraw(call)
-		} else if last := l.lastUse(call); last != nil {
-			last.madeAt = l.now()
+			t.withdraw(call)
+		} else if last := t.lastUse(call); last != nil {
+			last.madeAt = t.now()
 		}
 	}
 }
 
-// addResult records the position of a tool call's result. An unknown call was made in a run before the chain.
-func (l *timeline) addResult(call string) {
-	if l.lastUse(call) == nil {
-		l.calls[call] = []*callUse{{}}
+// addResult records the position of a tool call's result.
+func (t *timeline) addResult(call string) {
+	if t.lastUse(call) == nil {
+		t.calls[call] = []*callUse{{madeAt: beforeChain}}
 	}
-	last := l.lastUse(call)
-	last.hasResult, last.resultAt = true, l.now()
+	last := t.lastUse(call)
+	last.hasResult, last.resultAt = true, t.now()
 }
 
-// addRetry records that a retry without a cut begins now. The caller has already marked the records that this retry undoes or
-// makes optional. addRetry adds the position to these marks, so that rewind can remove them. It also withdraws the calls that
-// the failed run has left open.
-func (l *timeline) addRetry(records []*retryRecord, openCalls map[string]bool) {
+// addRetry records that a retry without a cut begins now. That retry has marked some records as undone, and some as optional,
+// which means that the agent need not call their steps. It withdraws the calls that the failed run has left open.
+func (t *timeline) addRetry(records []*retryRecord, openCalls map[string]bool) {
 	for _, rec := range records {
 		if rec.undone {
-			rec.undoneAt = l.now()
+			rec.undoneAt = t.now()
 		}
 		if rec.optional && rec.optionalAt == 0 {
-			rec.optionalAt = l.now()
+			rec.optionalAt = t.now()
 		}
 	}
 	for _, call := range sortedIDs(openCalls) {
-		l.withdraw(call)
+		t.withdraw(call)
 	}
 }
 
 // lastUse returns the newest call with an id, or nil.
-func (l *timeline) lastUse(call string) *callUse {
-	if uses := l.calls[call]; len(uses) > 0 {
+func (t *timeline) lastUse(call string) *callUse {
+	if uses := t.calls[call]; len(uses) > 0 {
 		return uses[len(uses)-1]
 	}
 	return nil
 }
 
 // withdraw removes the newest call with an id.
-func (l *timeline) withdraw(call string) {
-	l.calls[call] = l.calls[call][:max(0, len(l.calls[call])-1)]
+func (t *timeline) withdraw(call string) {
+	t.calls[call] = t.calls[call][:max(0, len(t.calls[call])-1)]
 }
 
-// rewind restores the records as they were at the position of a cut, and returns the records that the retry's host gets.
-//
-// The records after the cut are dropped, except the "begin records", which say that a step has started. The host needs these to
-// count the step's earlier attempts, and to end a step that must not run again as interrupted. They become optional, because
-// the agent may now take another path. The begin records of waits are dropped, too.
-func (l *timeline) rewind(at int) []*retryRecord {
-	for _, rec := range l.records[:at] {
-		if rec.undoneAt > at {
-			rec.undone, rec.undoneAt = false, 0
-		}
-		// A record that an earlier cut has made optional (behindCut) stays so.
-		if rec.optionalAt > at && !rec.behindCut {
-			rec.optional, rec.optionalAt = false, 0
-		}
+// rewind goes back to the position of a cut, and returns the records that the retry's host gets.
+func (t *timeline) rewind(cut int) []*retryRecord {
+	before, after := t.records[:cut], t.records[cut:]
+	for _, rec := range before {
+		rec.removeMarksAfter(cut)
 	}
-	// DeleteFunc works in place, so it moves the remaining begin records to directly after the cut.
-	begins := slices.DeleteFunc(l.records[at:], func(rec *retryRecord) bool { return !rec.begins() || rec.isWait })
-	for _, rec := range begins {
+	// Of the later records, the host needs those that begin a step other than a wait. With them, it counts the step's attempts,
+	// and ends a step that must not repeat as interrupted. They become optional, because the agent may now take another path.
+	attempts := slices.DeleteFunc(after, func(rec *retryRecord) bool { return !rec.begins() || rec.isWait })
+	for _, rec := range attempts {
 		rec.optional, rec.behindCut = true, true
 	}
-	l.records = l.records[:at+len(begins)]
-	return slices.DeleteFunc(slices.Clone(l.records), func(rec *retryRecord) bool { return rec.undone })
+	t.records = append(before, attempts...)
+	return slices.DeleteFunc(slices.Clone(t.records), func(rec *retryRecord) bool { return rec.undone })
+}
+
+// removeMarksAfter reverts what the retries after a cut have done to the record.
+func (rec *retryRecord) removeMarksAfter(cut int) {
+	if rec.undoneAt > cut {
+		rec.undone, rec.undoneAt = false, 0
+	}
+	if rec.optionalAt > cut && !rec.behindCut { // what an earlier cut has made optional stays so
+		rec.optional, rec.optionalAt = false, 0
+	}
 }

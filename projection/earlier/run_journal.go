@@ -18,7 +18,7 @@ import (
 type journal struct {
 	run     *Run
 	records []*record
-	noTools map[string]bool // steps whose names only look like those of tools; tool_calls.go finds them
+	noTools map[string]bool // steps whose names only look like those of tools; tool_steps.go finds them
 }
 
 // readJournal reads the records of a run. Like runlog's client libraries, it ignores records of unknown forms.

@@ -7,20 +7,14 @@ import (
 )
 
 // Before a retry runs a failed step again, it must know whether the program has gone on without that step. This file collects the
-// evidence: what one function has done after the ends of its steps. handled_failures.go draws the conclusions.
+// evidence for one function, which is that of the agent or of a step.
 //
-// A "call" is the call of a step. An outcome is a step's result or failure. A "timeout" is a sleep that has come to its time.
-// A [moment] is a point in the function's history. It has a position among the run's step records, and the number of outcomes
-// that the function had got by then (results).
-//
-// Two flags in the retry's note matter here. Retries that older versions have created lack them:
-//
-//   - With ByCause, a step that was called after the function had thrown never counts in lastFinishedCall.
-//   - With ByCancel, a call or a cancel directly after an outcome shows that the function has reacted to it (hasReactedTo).
+// For example, "charge" fails. The function calls "notify", which finishes, and then "ship", which stays open. So "charge" is
+// followedByCall, lastFinishedCall is the moment at which "notify" was called, and lastCall is that of "ship".
 
 // scopeProgress is what the function of a scope has done after the ends of its steps.
 type scopeProgress struct {
-	note   event.RetryNote // the options of the retry
+	note   event.RetryNote // says which rules apply. A retry that an older version has created lacks ByCancel, or ByCause too
 	causes []*stepCall     // the steps whose failures have ended the function, the earliest first
 
 	lastCall         moment // the latest call before the function's end
@@ -30,58 +24,46 @@ type scopeProgress struct {
 	followedByCancel map[*stepCall]bool // another step was cancelled directly after the outcome of this one, or has lost to it
 	ranInParallel    map[*stepCall]bool // this step has overlapped with another one
 
-	// The end of the first timeout among the steps that began together. Steps began together if the function had got the same
-	// number of outcomes at their calls. That number is the key.
-	firstTimeouts map[int]moment
-	// The sorted positions of the timeouts after which a call came directly. The function may have stopped waiting for a step
-	// that was still open at such a position.
-	timeoutsBeforeCalls []int
+	sleeps sleepEnds
 }
 
 // progressOf collects what the function of s has done.
 func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgress {
 	p := &scopeProgress{
 		note: note, causes: causes, ranInParallel: s.overlappingSteps(),
-		followedByCall: map[*stepCall]bool{}, followedByCancel: map[*stepCall]bool{}, firstTimeouts: map[int]moment{},
+		followedByCall: map[*stepCall]bool{}, followedByCancel: map[*stepCall]bool{},
 	}
 	for _, step := range s.calls {
-		// hasFinishedStep says that this step, or one inside it, has finished.
-		if step.hasFinishedStep && !p.isCalledAfterFailure(step) {
-			p.lastFinishedCall = p.lastFinishedCall.orLater(step.called)
+		p.addCall(s, step)
+		if winner := step.lostTo; winner != nil {
+			p.followedByCancel[winner] = true
 		}
-		// Two kinds of calls show no progress. An earlier retry has made the call optional (not isRequired), so the program need
-		// not repeat it. Or the function had thrown already (afterThrow).
-		if step.isRequired && !step.afterThrow {
-			p.lastCall = p.lastCall.orLater(step.called)
-			p.followedByCall[s.outcomeBefore(step.called)] = true
-		}
-		if step.isElapsedWait() {
-			p.addTimeout(step)
-		}
-		// lostTo is the winner of the step's race. cancelledAfter is the step with the last outcome before this one's cancel.
-		// Both can be nil, which only adds the key nil.
-		p.followedByCancel[step.lostTo] = true
-		p.followedByCancel[step.cancelledAfter] = true
-	}
-	for _, step := range s.outcomes {
-		if step.isElapsedWait() && p.followedByCall[step] {
-			p.timeoutsBeforeCalls = append(p.timeoutsBeforeCalls, step.ended.position)
+		if before := step.cancelledAfter; before != nil {
+			p.followedByCancel[before] = true
 		}
 	}
-	slices.Sort(p.timeoutsBeforeCalls)
+	p.sleeps = sleepEndsOf(s, p.followedByCall)
 	return p
+}
+
+// addCall records the progress that the call of a step shows.
+func (p *scopeProgress) addCall(s *scope, step *stepCall) {
+	if step.hasFinishedStep && !p.isCalledAfterFailure(step) { // it, or a step inside it, has finished
+		p.lastFinishedCall = p.lastFinishedCall.orLater(step.called)
+	}
+	// A call shows no progress if an earlier retry has made it optional, or if the function had thrown already.
+	if step.isRequired && !step.afterThrow {
+		p.lastCall = p.lastCall.orLater(step.called)
+		p.followedByCall[s.outcomeBefore(step.called)] = true
+	}
 }
 
 // isCalledAfterFailure reports whether a step was called after the function had thrown, or after the failure that has ended it.
 func (p *scopeProgress) isCalledAfterFailure(step *stepCall) bool {
-	return p.note.ByCause && step.afterThrow || len(p.causes) > 0 && step.called.after(p.causes[0].ended)
-}
-
-func (p *scopeProgress) addTimeout(sleep *stepCall) {
-	first, ok := p.firstTimeouts[sleep.called.results]
-	if !ok || sleep.ended.position < first.position {
-		p.firstTimeouts[sleep.called.results] = sleep.ended
+	if p.note.ByCause && step.afterThrow {
+		return true
 	}
+	return len(p.causes) > 0 && step.called.after(p.causes[0].ended)
 }
 
 // hasReactedTo reports whether the function is known to have acted on the outcome of a step.
@@ -94,15 +76,17 @@ func (s *scope) overlappingSteps() map[*stepCall]bool {
 	calls := slices.DeleteFunc(slices.Clone(s.calls), func(c *stepCall) bool { return !c.isRequired || c.isWait })
 	slices.SortFunc(calls, func(a, b *stepCall) int { return a.called.position - b.called.position })
 	overlaps := map[*stepCall]bool{}
-	var longest *stepCall // of the earlier calls, the one that ends last
+	var lastToEnd *stepCall // among the calls before c
 	for _, c := range calls {
-		if longest != nil && longest.isOpenAt(c.called) {
-			overlaps[longest], overlaps[c] = true, true
+		if lastToEnd != nil && lastToEnd.isOpenAt(c.called) {
+			overlaps[lastToEnd], overlaps[c] = true, true
 		}
-		// c ends later than longest. A step that is still open ends last of all.
-		if longest == nil || !longest.isOpen() && c.isOpenAt(longest.ended) {
-			longest = c
+		if lastToEnd == nil || c.outlasts(lastToEnd) {
+			lastToEnd = c
 		}
 	}
 	return overlaps
 }
+
+// outlasts reports whether c ends later than other. A step that is still open ends last of all.
+func (c *stepCall) outlasts(other *stepCall) bool { return !other.isOpen() && c.isOpenAt(other.ended) }

@@ -6,12 +6,23 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// If a run resumes an interrupt and fails, the interrupt opens again, and another run can resume it. So several runs can have worked on
-// one step, such as an approved tool. This file merges their step records into one list for the newest run, the "present" run.
+// If a run resumes an interrupt and fails, another run can resume it. So several runs can have worked on one step, such as an
+// approved tool. This file merges their records into one list for the newest run, the "present" run. For example:
 //
-// An outcome is the record with which a step ends. A failure that the agent has not handled, for example, is marked as "undone"
-// ([journal.markUndone]): it is left out, so that the step runs again. This holds only if the user's decision on the interrupt is
-// still the same. After another decision, the old failure stays.
+//	run A has             begin, failure
+//	run B has             begin, success
+//	the present run gets  begin, begin, success
+//
+// If the agent has not handled A's failure, that record is marked as "undone". Without run B, the present run would then get only
+// A's begin, and run the step again. But after another decision on the interrupt, such as a denial, the failure stays.
+
+// step is one step over all runs that have worked on it.
+type step struct {
+	call  *projection.Call // only of a tool
+	parts []part           // the oldest first
+}
+
+func (s *step) isTool() bool { return s.call != nil }
 
 // part is what one run has stored about a step.
 type part struct {
@@ -31,19 +42,15 @@ func (p *part) outcome() *record {
 	return nil
 }
 
-// step is one step over all runs that have worked on it.
-type step struct {
-	call  *projection.Call // only of a tool
-	parts []part           // the oldest first
-}
-
-// add adds what one run has stored about a tool. One run can have two tool steps for the same call, if its agent has tried a
-// failed call again. The second step has its own idempotency key and records, so it replaces all earlier parts. If the first
-// step has succeeded or has no outcome, the second one is ignored.
+// add adds what one run has stored about a tool.
 func (s *step) add(p part) {
 	if len(s.parts) == 0 || s.parts[len(s.parts)-1].run != p.run {
 		s.parts = append(s.parts, p)
-	} else if before := s.parts[len(s.parts)-1].outcome(); before != nil && before.kind != success {
+		return
+	}
+	// The run has a second step for the same call. If the first one has failed, the agent has tried the call again. The second
+	// step has its own idempotency key and records, so it replaces all earlier parts. Otherwise it is ignored.
+	if first := s.parts[len(s.parts)-1].outcome(); first != nil && first.kind != success {
 		s.parts = []part{p}
 	}
 }
@@ -54,8 +61,8 @@ type entry struct {
 	part *part
 }
 
-// inner returns the record's name relative to the step, such as "/charge#1" for a step inside it. It is "" for the step's own records.
-func (e entry) inner() string { return e.name[len(e.part.name):] }
+// relativeName returns the record's name relative to the step, such as "/charge#1" for a step inside it. It is "" for the step's own records.
+func (e entry) relativeName() string { return e.name[len(e.part.name):] }
 
 // merge returns the records that the present run gets. The step and each step inside it keep at most one outcome: the first success, or
 // else the last failure that is not undone. outcome is the outcome of the step itself, or nil.
@@ -68,13 +75,13 @@ func (s *step) merge() (entries []entry, outcome *entry) {
 		p := &s.parts[i]
 		for _, e := range p.entries() {
 			entries = append(entries, e)
-			if e.kind.isOutcome() && !outcomes.hasSuccess(e.inner()) {
-				outcomes[e.inner()] = e
+			if e.kind.isOutcome() && !outcomes.hasSuccess(e.relativeName()) {
+				outcomes[e.relativeName()] = e
 			}
 		}
-		outcomes.dropRetriedIn(p)
+		outcomes.dropRestartedIn(p)
 	}
-	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.kind.isOutcome() && outcomes[e.inner()] != e })
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.kind.isOutcome() && outcomes[e.relativeName()] != e })
 	if e, ok := outcomes[stepItself]; ok {
 		outcome = &e
 	}
@@ -86,7 +93,7 @@ func (p *part) entries() (entries []entry) {
 	for _, r := range p.records {
 		e := entry{r, p}
 		isUndone := r.undone && p.sameDecision
-		cancelsStep := r.kind == cancel && e.inner() == stepItself
+		cancelsStep := r.kind == cancel && e.relativeName() == stepItself
 		if !isUndone && !cancelsStep {
 			entries = append(entries, e)
 		}
@@ -94,10 +101,10 @@ func (p *part) entries() (entries []entry) {
 	return entries
 }
 
-// stepOutcomes has the outcome that counts for a step, and for each step inside it. The key is [entry.inner].
+// stepOutcomes has the outcome that counts for a step, and for each step inside it. The key is [entry.relativeName].
 type stepOutcomes map[string]entry
 
-// stepItself is the [entry.inner] of the step's own records.
+// stepItself is the [entry.relativeName] of the step's own records.
 const stepItself = ""
 
 func (o stepOutcomes) hasSuccess(name string) bool {
@@ -105,13 +112,13 @@ func (o stepOutcomes) hasSuccess(name string) bool {
 	return ok && e.kind == success
 }
 
-// dropRetriedIn removes an undone failure of an earlier run if the run of p has begun that step again, and has not ended it.
+// dropRestartedIn removes an undone failure of an earlier run if the run of p has begun that step again, and has not ended it.
 // The step then has no outcome, like any step that was cut off.
-func (o stepOutcomes) dropRetriedIn(p *part) {
+func (o stepOutcomes) dropRestartedIn(p *part) {
 	open := map[string]bool{}
 	for _, r := range p.records {
 		if r.kind != cancel {
-			open[entry{r, p}.inner()] = r.kind == begin
+			open[entry{r, p}.relativeName()] = r.kind == begin
 		}
 	}
 	for name, isOpen := range open { // in any order
