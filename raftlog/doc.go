@@ -14,8 +14,9 @@
 // Then follow a command:
 //
 //  1. [Node.Propose] encodes it and puts it into the queue (propose.go, propose_queue.go).
-//  2. The committer takes everything in the queue as one group (propose_group_commit.go). On the leader, it gives the group
-//     to raft.Apply. On other nodes, it sends the group to the leader over the internal RPC (propose_forward.go).
+//  2. The committer takes everything in the queue as one group (propose_group_commit.go). On the leader, it checks the group
+//     (propose_group_check.go) and gives it to raft.Apply (propose_group_entry.go). On other nodes, it sends the group to the
+//     leader over the internal RPC (propose_forward.go).
 //  3. The results of the group wake its callers.
 //
 // If a group was certainly not appended, its callers wait for the next leader and try again (propose.go). After an unknown

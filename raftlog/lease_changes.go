@@ -10,21 +10,22 @@ import (
 
 type leaseView = event.LeaseView
 
-// leaseChanges collects what the state machine reports about leases while this node is the leader, until the lessor, the
-// leader's loop for leases, fetches it. The state machine's goroutine must not wait for the lessor.
+// leaseChanges carries changes of leases from the state machine to the lessor, the leader's loop for leases. The state machine
+// must not wait for the lessor. So it adds a view of each changed run or lock here, and the lessor fetches them at its next tick.
 //
-// A view describes one run or lock after a change. For each run, only the last view is kept, so the number of runs limits
-// what is collected.
+// For example, a host appends to a run a hundred times between two ticks. The lessor gets only the last view of that run, so the
+// number of runs limits the memory. But if the host releases the run, the lessor wakes at once, because another host may wait for it.
 type leaseChanges struct {
-	mu    sync.Mutex
-	on    bool // views are collected. Otherwise this node does not lead, and they are dropped
-	views []leaseView
-	at    map[lockOrRun]int // positions in views
+	mu         sync.Mutex
+	collecting bool // false while this node does not lead
+	views      []leaseView
+	indexes    map[lockOrRun]int // in views
 
-	agents atomic.Pointer[event.Agents] // the settings of the agents, which the lessor stores here for urgent
+	wake chan struct{} // has a token if the lessor must not wait until its next tick
 
-	idle atomic.Bool   // lessor.checkIdle sets it while the lessor has nothing to do. Then every change wakes it
-	wake chan struct{} // has a token if there are changes for which the lessor must not wait until its next tick
+	// The lessor sets these.
+	idle   atomic.Bool                  // it has nothing to do and does not tick, so every change must wake it
+	agents atomic.Pointer[event.Agents] // the settings of the agents
 }
 
 // lockOrRun identifies a lease. A lock and a run can have the same name.
@@ -35,9 +36,12 @@ type lockOrRun struct {
 
 func newLeaseChanges() *leaseChanges { return &leaseChanges{wake: make(chan struct{}, 1)} }
 
-// applied adds what an entry changed, and wakes the lessor if that is idle or the change is urgent. The state machine calls it.
-func (c *leaseChanges) applied(views []leaseView) {
-	if c.add(views) && (c.idle.Load() || slices.ContainsFunc(views, c.urgent)) {
+// onApplied is called by the state machine with what an entry has changed.
+func (c *leaseChanges) onApplied(views []leaseView) {
+	if !c.add(views) {
+		return
+	}
+	if c.idle.Load() || slices.ContainsFunc(views, c.isUrgent) {
 		c.wakeLessor()
 	}
 }
@@ -49,52 +53,50 @@ func (c *leaseChanges) wakeLessor() {
 	}
 }
 
-// urgent reports whether the lessor must see this change before its next tick: a run may have to end now, or a waiting claim
-// of a host can get a run.
-func (c *leaseChanges) urgent(v leaseView) bool {
-	if v.Ended {
-		// Two kinds of views have Ended. One with Agents is about no run: it brings new settings of the agents, and is always urgent.
-		// The other is the end of a run. It is urgent if the run has a limit, or its agent has a concurrency, because the free slot
-		// lets another run start.
-		return v.Agents != nil || v.Offer.Dispatch.Limited() || c.agents.Load().Of(v.Offer.Dispatch.OrZero().Agent).Concurrency > 0
+// isUrgent reports whether a change may let a run end now, or give a run to a waiting host.
+func (c *leaseChanges) isUrgent(v leaseView) bool {
+	dispatch := v.Offer.Dispatch
+	switch {
+	case v.Ended && v.Agents != nil: // this view is about no run: it brings new settings of the agents
+		return true
+	case v.Ended: // under a concurrency limit of the run or of its agent, the free slot lets another run start
+		return dispatch.Limited() || c.agents.Load().Of(dispatch.OrZero().Agent).Concurrency > 0
+	case v.State == event.LeaseStateHeld: // a run frees its slot ("place") while it waits for its children
+		return dispatch != nil && dispatch.Place == event.PlaceYielded
 	}
-	if v.State == event.LeaseStateHeld {
-		// A running run matters only if it has yielded its concurrency slot, because it waits for its children.
-		return v.Offer.Dispatch != nil && v.Offer.Dispatch.Place == event.PlaceYielded
-	}
-	// The run has no live lease. So a cancel can end it at once, or a claim can get it. Order is 0 if the run is not claimable.
-	return v.CancelRequested || v.Offer.Order != 0
+	// The run has no live lease. So a cancel can end it at once, or a host can get it.
+	isClaimable := v.Offer.Order != 0
+	return v.CancelRequested || isClaimable
 }
 
 func (c *leaseChanges) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.on, c.views, c.at = true, nil, make(map[lockOrRun]int)
+	c.collecting, c.views, c.indexes = true, nil, make(map[lockOrRun]int)
 }
 
 func (c *leaseChanges) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.on, c.views, c.at = false, nil, nil
+	c.collecting, c.views, c.indexes = false, nil, nil
 }
 
-// add collects the views. It returns false if it has dropped them, because this node does not lead. A renewal in an older view
-// is kept when a newer view replaces it.
+// add collects the views, and returns true. If this node does not lead, it drops them and returns false.
 func (c *leaseChanges) add(views []leaseView) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.on {
+	if !c.collecting {
 		return false
 	}
 	for i := range views {
 		name := lockOrRun{views[i].Run, views[i].Lock}
-		at, ok := c.at[name]
+		at, ok := c.indexes[name]
 		if !ok {
-			c.at[name] = len(c.views)
+			c.indexes[name] = len(c.views)
 			c.views = append(c.views, views[i])
 			continue
 		}
-		// The old view can say that the host has renewed its lease. That counts only for the lease of the same epoch.
+		// A renewal must not get lost with the old view. But it counts only for the lease of the same epoch.
 		renewed := c.views[at].Renewed && c.views[at].Epoch == views[i].Epoch
 		c.views[at] = views[i]
 		c.views[at].Renewed = renewed || views[i].Renewed
@@ -111,6 +113,6 @@ func (c *leaseChanges) drain() []leaseView {
 	}
 	views := c.views
 	c.views = nil
-	clear(c.at)
+	clear(c.indexes)
 	return views
 }

@@ -332,7 +332,7 @@ func TestStallsEndNoRun(t *testing.T) {
 		"the loop comes late": func(l *leasing) {
 			s := l.lead().lessor
 			s.mu.Lock()
-			s.last = s.last.Add(-time.Hour)
+			s.countedUntil = s.countedUntil.Add(-time.Hour)
 			s.mu.Unlock()
 			time.Sleep(time.Second)
 		},

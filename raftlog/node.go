@@ -154,7 +154,7 @@ func Open(cfg Config) (n *Node, err error) {
 	// changes collects the changes of leases for the lessor. ends counts and logs the runs that the cluster itself has ended.
 	// Both must listen before Raft starts, because Raft applies entries at once.
 	changes, ends := newLeaseChanges(), &endReport{metrics: n.metrics, logger: n.logger}
-	n.state.OnLease(func(_ uint64, views []leaseView) { changes.applied(views) })
+	n.state.OnLease(func(_ uint64, views []leaseView) { changes.onApplied(views) })
 	n.state.AfterLease(ends.applied)
 	if err = n.startRaft(); err != nil {
 		return n, err

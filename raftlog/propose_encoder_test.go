@@ -104,7 +104,7 @@ func TestLeaderAcceptsWhatAFollowerHasCompressed(t *testing.T) {
 	t.Parallel()
 	behind := &committer{state: new(fakeState), noSpace: new(atomic.Bool), splitBrain: new(splitBrain)}
 	command := newEncoder().encode(appendOf("r", spaces(minCompressedBytes)), event.LevelCurrent)
-	_, refused := behind.admissible(&group{commands: [][]byte{command, command}, fromPeer: []bool{true, false}})
+	_, refused := behind.removeInadmissible(&group{commands: [][]byte{command, command}, fromPeer: []bool{true, false}})
 	if refused[0] != nil || !errors.Is(refused[1], ErrUpgrading) {
 		t.Errorf("refused: %v", refused)
 	}

@@ -1,19 +1,22 @@
 package logstore
 
 import (
-	"errors"
-	"fmt"
 	"math/bits"
-	"os"
-	"path/filepath"
 
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// This file makes the syncs of raft-wal cheaper, by filling its segments with zeros ahead of the writes; see [segmentFS].
+// This file makes the syncs of raft-wal cheaper. The WAL preallocates a segment. But the first sync after a write to a new block
+// must also record in the file system's journal that the block is in use, which doubles its cost. So zeros are written ahead, as
+// in etcd's WAL (wal/file_pipeline.go). Readers see no difference, because the bytes after the end are zero in both cases.
+//
+// For example, the first write of 4 KiB also fills the megabyte after it with zeros. The next 255 such writes go to blocks that are
+// in use already, and need only a sync of the data (fdatasync). The write after them reaches the end of the zeros, and adds more.
+//
+// The zeros have a second job. After a crash, a file can have the remains of an unfinished write behind the end of the log. These
+// must not directly follow a new write.
 
 // zeroAhead is how far a file is filled with zeros after the end of the log.
 const zeroAhead = 1 << 20
@@ -23,42 +26,6 @@ const minZeroStep = 16 << 10
 
 // largeWrite is the size from which it costs more to write zeros first than to use new blocks.
 const largeWrite = 256 << 10
-
-// segmentFS is raft-wal's file system with another way to write segments. The WAL preallocates a segment. But the
-// first sync after a write to a new block must also record in the file system's journal that the block is in use.
-// This doubles the cost of a sync. So zeros are written a megabyte ahead, and later writes go to blocks that are
-// already in use and need only a sync of the data (fdatasync). etcd's WAL does the same (wal/file_pipeline.go).
-//
-// Readers see no difference, because the bytes after the end are zero in both cases.
-type segmentFS struct{ *walfs.FS }
-
-// Create implements types.VFS.
-func (s segmentFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := s.FS.Create(dir, name, size)
-	if err != nil {
-		return nil, err
-	}
-	return newSegmentFile(f.(*walfs.File), int64(size), f.Sync), nil
-}
-
-// OpenWriter implements types.VFS. The previous process may have ended between a write and its sync, or before the
-// file's name in its directory was durable. The node relies on the content that it finds here, so all of it is synced
-// now.
-func (s segmentFS) OpenWriter(dir, name string) (types.WritableFile, error) {
-	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
-	if err != nil {
-		return nil, err
-	}
-	st, err := f.Stat()
-	if err == nil {
-		err = errors.Join(f.Sync(), durable.SyncDir(dir))
-	}
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("segment %s: %w", name, err)
-	}
-	return newSegmentFile(f, st.Size(), nil), nil
-}
 
 // osFile has the methods of *os.File that segments need.
 type osFile interface {
@@ -71,7 +38,7 @@ type segmentFile struct {
 	osFile
 	size    int64 // the preallocated size. It never grows here
 	zeroed  int64 // everything before this offset was written once
-	created bool  // by this process, so there is nothing after the last write
+	created bool  // by this process, so it has no remains of a crash
 	// firstSync is the sync that a new file needs once, for its metadata and its directory. nil: it was done.
 	firstSync func() error
 }
@@ -85,32 +52,36 @@ var zeros [zeroAhead]byte
 
 // WriteAt implements io.WriterAt.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
-	// The zeros have a second job. After a crash, a file can have the remains of an unfinished write behind the end of the log,
-	// and these must not directly follow a new write. A file that this process has created has no remains. So only there can a
-	// large write go without zeros.
-	if f.created && len(b) >= largeWrite {
-		return f.osFile.WriteAt(b, off)
-	}
-	end := off + int64(len(b))
-	// Write the next zeros when this write reaches the end of the zeroed part. Because of the remains, that includes a write that
-	// ends exactly there. The second condition holds for each write that continues the previous one, because the zeros reach at
-	// most zeroAhead beyond that. It excludes only a write that goes back to an earlier part of the file.
-	if end >= f.zeroed && off >= f.zeroed-zeroAhead {
-		if n := min(zeroAhead, f.size-end); n > 0 {
-			// The step is the next power of two above the size of this write, and at least minZeroStep.
-			if err := f.zero(end, end+n, max(minZeroStep, int64(1)<<bits.Len(uint(len(b))))); err != nil {
-				return 0, err
-			}
-			f.zeroed = end + n
+	if f.needsZerosAfter(off, len(b)) {
+		if err := f.zeroAfter(off, len(b)); err != nil {
+			return 0, err
 		}
 	}
 	return f.osFile.WriteAt(b, off)
 }
 
-// zero fills a part of the file with zeros, step bytes at a time. Linux keeps a large write in large pieces of memory
-// (folios), and each later write and sync goes through all blocks of its piece. So the steps should not be much larger
-// than the later writes.
-func (f *segmentFile) zero(from, to, step int64) error {
+// needsZerosAfter reports whether more zeros must follow a write.
+func (f *segmentFile) needsZerosAfter(off int64, length int) bool {
+	if length >= largeWrite && f.created { // the zeros would save nothing, and there are no remains to cover
+		return false
+	}
+	// The zeros reach at most zeroAhead beyond the previous write. So this write goes back to an earlier part of the file.
+	if off < f.zeroed-zeroAhead {
+		return false
+	}
+	return off+int64(length) >= f.zeroed // after a write that ends exactly there, remains could follow
+}
+
+// zeroAfter fills the file with zeros after a write, in steps. Linux keeps a large write in large pieces of memory (folios), and
+// each later write and sync goes through all blocks of its piece. So the steps should not be much larger than the later writes.
+func (f *segmentFile) zeroAfter(off int64, length int) error {
+	from := off + int64(length)
+	to := min(from+zeroAhead, f.size)
+	if from >= to {
+		return nil
+	}
+	nextPowerOfTwo := int64(1) << bits.Len(uint(length))
+	step := max(minZeroStep, nextPowerOfTwo)
 	for from < to {
 		// Each piece ends at a multiple of step.
 		n, err := f.osFile.WriteAt(zeros[:min(step-from%step, to-from)], from)
@@ -119,6 +90,7 @@ func (f *segmentFile) zero(from, to, step int64) error {
 		}
 		from += int64(n)
 	}
+	f.zeroed = to
 	return nil
 }
 

@@ -1,0 +1,43 @@
+package raftlog
+
+import "github.com/runlog/runlog/event"
+
+// Just before the leader writes a group of commands, it removes those that must not go into the log now. The others are written.
+
+// removeInadmissible sets such commands to nil. It returns how many commands are left, and the error of each removed one by its
+// position.
+func (c *committer) removeInadmissible(g *group) (count int, rejected map[int]error) {
+	level := c.level()
+	noSpace, splitBrainErr := c.noSpace.Load(), c.splitBrain.err()
+	for i, command := range g.commands {
+		var err error
+		switch {
+		case command == nil: // its caller has withdrawn it
+			continue
+		case splitBrainErr != nil: // this node is a cluster of its own, but a node of its bootstrap list belongs to another one
+			err = splitBrainErr
+		case needsUpgrade(command, level, g.fromPeer[i]):
+			err = ErrUpgrading
+		case noSpace && event.Grows(command):
+			c.lessor.renewRejected(command) // the host of a rejected append is alive, so it keeps its lease
+			err = ErrNoSpace
+		default:
+			count++
+			continue
+		}
+		if rejected == nil {
+			rejected = make(map[int]error)
+		}
+		rejected[i], g.commands[i] = err, nil
+	}
+	return count, rejected
+}
+
+// level returns the level that all members support, as far as this node knows. A roster with 0 has the first level, LevelRuns.
+func (c *committer) level() event.Level { return max(c.state.Roster().Level, event.LevelRuns) }
+
+// needsUpgrade reports whether a command needs a newer level than all members support. Another node can have applied the new
+// level a moment before this one. Its command then passes if it proves that.
+func needsUpgrade(command []byte, level event.Level, fromPeer bool) bool {
+	return exceeds(command, level) && !(fromPeer && provesLevel(command))
+}
