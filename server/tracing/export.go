@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/sdk/trace"
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
-	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
@@ -24,7 +21,7 @@ import (
 
 // State is the part of a node's own state from which runs are exported. fsm.Machine implements it.
 type State interface {
-	heads // reads runs without their events
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error)
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
@@ -46,8 +43,6 @@ type Runs struct {
 const (
 	// exportEvery is the pause between two rounds of the export.
 	exportEvery = 250 * time.Millisecond
-	// keepFor is how long a run waits for the collector. It waits in the stream of changes, so that costs no memory.
-	keepFor = 10 * time.Minute
 	// pageChanges is how many changes one read returns at most.
 	pageChanges = 2000
 )
@@ -62,60 +57,50 @@ type exporter struct {
 	share      func(next event.Offset) // tells the other nodes the checkpoint
 	logger     *slog.Logger
 
-	exported prometheus.Counter
-	dropped  *prometheus.CounterVec
-	behind   prometheus.Gauge // the age of the change at which the export is, in seconds; 0 after a round without an error
+	exportMetrics
 }
-
-// The reasons for which a run is dropped.
-const (
-	droppedLate       = "late"
-	droppedRefused    = "refused"
-	droppedUnreadable = "unreadable"
-)
 
 func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 	var service []runtrace.Attribute
 	for _, a := range t.resource.Attributes() {
 		service = append(service, runtrace.Attribute{Key: string(a.Key), Value: a.Value.String()})
 	}
-	// The last two values of runReader are the maximum length of an attribute, and an empty cache of calling runs.
 	e := &exporter{
-		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, checkpoint: &t.checkpoint, collector: t.collector,
-		resource: &resource.Resource{Attributes: encodeAttributes(service)}, share: t.shareExported, logger: t.logger,
-		exported: prometheus.NewCounter(prometheus.CounterOpts{Name: "runlog_traces_exported_runs_total", Help: "Runs whose spans the collector has accepted."}),
-		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "runlog_traces_dropped_runs_total", Help: "Runs that were not exported: late after ten minutes, refused if the collector has rejected spans of their request, or unreadable because they were deleted.",
-		}, []string{"reason"}),
-		behind: prometheus.NewGauge(prometheus.GaugeOpts{Name: "runlog_traces_behind_seconds", Help: "How long ago the runs have ended that the leader tries to export."}),
+		Runs: runs,
+		reader: runReader{
+			state: runs.State, texts: runs.Texts, sampler: t.sampler,
+			longest: trace.NewSpanLimits().AttributeValueLengthLimit, callers: map[event.RunID]*caller{},
+		},
+		checkpoint:    &t.checkpoint,
+		collector:     t.collector,
+		resource:      &resource.Resource{Attributes: encodeAttributes(service)},
+		share:         t.shareExported,
+		logger:        t.logger,
+		exportMetrics: newExportMetrics(),
 	}
-	// Create each series now, so that it shows 0 before the first run is dropped.
-	for _, reason := range []string{droppedLate, droppedRefused, droppedUnreadable} {
-		e.dropped.WithLabelValues(reason)
-	}
-	return e, errors.Join(runs.Registerer.Register(e.exported), runs.Registerer.Register(e.dropped), runs.Registerer.Register(e.behind))
+	return e, e.register(runs.Registerer)
 }
 
 // run exports until ctx is done. It stays one round behind: a round exports only the changes that the previous round has seen.
 // The reason is a run that one append both creates and ends. A second command stores its parent span, and the delay gives that
 // command time to arrive.
 func (e *exporter) run(ctx context.Context) {
-	var tail event.Offset // of the last round
-	var shared time.Time
+	var previousTail event.Offset
+	var sharedAt time.Time
 	for sleep.For(ctx, exportEvery) == nil {
 		leads := e.Leads()
 		// A read of no changes returns only the tail of the stream.
 		page, err := e.State.Changes(ctx, 0, 0)
 		if err == nil {
-			// Each node that lacks a usable checkpoint sets it to the tail. Only the leader then exports.
-			if e.checkpoint.initialize(page.Tail, leads); leads {
-				err = e.exportUntil(ctx, min(tail, page.Tail))
+			e.checkpoint.initialize(page.Tail, leads) // without a usable checkpoint, the export begins at the tail
+			if leads {
+				err = e.exportUntil(ctx, min(previousTail, page.Tail))
 			}
-			tail = page.Tail
+			previousTail = page.Tail
 		}
-		if leads && time.Since(shared) >= saveEvery { // a node that has just started must learn the checkpoint, too
+		if leads && time.Since(sharedAt) >= saveEvery { // a node that has just started must learn the checkpoint, too
 			e.share(e.checkpoint.get())
-			shared = time.Now()
+			sharedAt = time.Now()
 		}
 		if err == nil {
 			e.behind.Set(0)
@@ -141,7 +126,7 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 		case len(page.Changes) == 0:
 			return nil
 		default:
-			if err := e.exportSome(ctx, from, page.Changes); err != nil {
+			if err := e.exportBatch(ctx, from, page.Changes); err != nil {
 				return err
 			}
 		}
@@ -149,70 +134,7 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 	return nil
 }
 
-// exportSome exports the runs of the first changes, until a request is full. from is the offset of changes[0]. After an error, the
-// checkpoint is before the runs that were not sent.
-func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []event.Change) error {
-	var runs [][]*otlp.Span
-	var unreadable, size int
-	now := e.State.Clock().Now
-	e.behind.Set(float64(now-changes[0].Time) / 1000)
-	// from advances with i. After the loop, it is the offset of the first change that was not handled.
-	for i := 0; i < len(changes) && size < requestBytes; i, from = i+1, from+1 {
-		switch c := &changes[i]; {
-		case c.Change != event.ChangeEnded && c.Change != event.ChangeWaiting:
-			// The change is not the end of a run. ChangeWaiting is an end with an interrupt.
-		case now-c.Time > event.Time(keepFor.Milliseconds()):
-			// The run has waited too long for the collector. The checkpoint can pass it at once: all earlier changes are even
-			// older, so no spans before it wait to be sent.
-			e.dropped.WithLabelValues(droppedLate).Inc()
-			e.checkpoint.set(from + 1)
-		default:
-			// Without an error, spans is nil if the run's trace is not sampled.
-			spans, err := e.reader.spans(ctx, c.RunID)
-			if err != nil {
-				unreadable++
-			} else if spans != nil {
-				runs, size = append(runs, spans), size+proto.Size(&otlp.ScopeSpans{Spans: spans})
-			}
-		}
-	}
-	if err := errors.Join(ctx.Err(), e.send(ctx, runs)); err != nil {
-		return err
-	}
-	e.dropped.WithLabelValues(droppedUnreadable).Add(float64(unreadable))
-	e.advance(from)
-	return nil
-}
-
 func (e *exporter) advance(to event.Offset) {
 	e.checkpoint.set(to)
 	e.share(to)
-}
-
-// send sends the spans of runs, and counts the runs. OTLP does not say which spans of a request were rejected, so all runs of
-// that request count as rejected.
-func (e *exporter) send(ctx context.Context, runs [][]*otlp.Span) error {
-	var rejection error
-	lost := map[*otlp.Span]bool{}
-	err := e.collector.upload(ctx, e.resource, slices.Concat(runs...), func(spans []*otlp.Span, why error) {
-		rejection = why
-		for _, s := range spans {
-			lost[s] = true
-		}
-	})
-	if err != nil {
-		return err
-	}
-	rejected := 0
-	for _, spans := range runs {
-		if slices.ContainsFunc(spans, func(s *otlp.Span) bool { return lost[s] }) {
-			rejected++
-		}
-	}
-	if rejected > 0 {
-		e.logger.Warn("runs were not exported", "runs", rejected, "error", rejection)
-	}
-	e.exported.Add(float64(len(runs) - rejected))
-	e.dropped.WithLabelValues(droppedRefused).Add(float64(rejected))
-	return nil
 }
