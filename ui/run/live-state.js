@@ -20,9 +20,7 @@ export class LiveState {
   /** @type {Record[]} events that are not in the moment yet */
   #queued = [];
   #isLoading = false;
-  /**
-   * Whether a load has failed for good. The page then shows the error instead of the run, so nothing more is loaded.
-   */
+  /** Whether a load has failed for good. The page then shows the error, and stops following at the next event. */
   #hasFailed = false;
 
   /**
@@ -48,6 +46,7 @@ export class LiveState {
     await follow(
       () => `${runPath(this.id)}/events?envelope=true&from=${this.outline.tail}`,
       (events) => {
+        if (this.#hasFailed) return true;
         const epochs = this.outline.epochs.length;
         for (const { data } of events) {
           this.outline.add(data);
@@ -60,7 +59,7 @@ export class LiveState {
       },
       this.frame.live,
     );
-    this.frame.live(undefined); // the run has ended, so the page is neither live nor disconnected
+    this.frame.live(undefined); // the page no longer follows, so it is neither live nor disconnected
   }
 
   /** Applies the queued events to the moment, until one of them needs a reload from the node. */
