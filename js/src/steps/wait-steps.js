@@ -51,8 +51,7 @@ export class WaitSteps {
    * @param {Task} task
    * @param {Awaited} awaited
    * @param {import("./step-starting-point.js").Start} start `begin` has the start record's fields, and `key` computes
-   *   the
-   *   step's idempotency key
+   *   the step's idempotency key
    * @returns {Promise<Finished>}
    */
   async perform(task, awaited, { begin, key }) {
