@@ -170,12 +170,12 @@ func (api *API) newTail(c *gin.Context, req eventsRequest) *tail {
 		t.Filter = req.mark.Filter()
 	}
 	switch {
-	// The reader reconnects, and has its snapshot already (joined). Its further events must still fit that snapshot.
+	// The reader reconnects, and has its snapshot already. Its further events must still fit that snapshot.
 	case req.join && req.resumed:
-		t.rejoinScope = new(req.scope)
-	// The reader is new, and first gets the snapshot (join).
+		t.snapshot = snapshotOptions{when: snapshotSentEarlier, scope: req.scope}
+	// The reader is new, and first gets the snapshot.
 	case req.join:
-		t.joinScope = new(req.scope)
+		t.snapshot = snapshotOptions{when: snapshotNow, scope: req.scope}
 	}
 	return t
 }

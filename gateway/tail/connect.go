@@ -13,19 +13,33 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// An AG-UI client can join a run in the middle. It gets a snapshot of the messages and the state, and then the new events.
-// This file builds that snapshot, and converts the later events so that they fit it. The published AG-UI client stops at
-// the first event that breaks its rules, such as the end of a step whose start it has not seen. t.converter, which is a
-// projection.Joined, adds what is missing and drops what the client cannot accept.
+// An AG-UI client can join a run in the middle. Say the run has the events 0 to 99. The client gets none of them. It gets a
+// snapshot of the messages and the state at offset 100, and then the events from 100 on. This file builds that snapshot. It also
+// sets up the tail's converter, which makes the later events fit the snapshot (connect_later_events.go).
+
+// snapshotOptions says which snapshot the reader of a tail gets.
+type snapshotOptions struct {
+	when  snapshotTime
+	scope event.Scope // whose messages it has: those of the run, of its branch or of its thread
+	known []string    // the ids of the messages that the client has already
+}
+
+type snapshotTime int
+
+const (
+	noSnapshot              snapshotTime = iota
+	snapshotNow                          // ?join=snapshot
+	snapshotAfterFirstEvent              // [API.Connect]
+	snapshotSentEarlier                  // the client has its snapshot from an earlier request, and reconnects
+)
 
 // Connect responds with server-sent events for an AG-UI client that connects to an open run: a snapshot of the run's
 // thread, and then the run's next events. known has the ids of the client's messages, in the client's order. mark is the
 // placeholder that the client wants instead of each attachment, or empty.
 func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark attachment.Mark) error {
-	scope := event.ScopeThread
 	t := &tail{
 		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
-		frame: frameSSE, joinScope: &scope, known: known, awaitsFirstEvent: true,
+		frame: frameSSE, snapshot: snapshotOptions{when: snapshotAfterFirstEvent, scope: event.ScopeThread, known: known},
 	}
 	t.Filter = mark.Filter()
 	return t.serve()
@@ -34,17 +48,14 @@ func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark at
 // errDrained ends a wait for the first event, because the node is about to stop.
 var errDrained = errors.New("draining")
 
-// awaitFirst waits for the first event of a run that a client connects to. The snapshot needs that event: before it,
-// nothing can tell the client that the run has begun. Streaming from offset 0 without a snapshot would not do, because the
-// client would lack the earlier messages of the thread.
-func (t *tail) awaitFirst(ctx context.Context) error {
-	if !t.awaitsFirstEvent {
-		return nil
-	}
+// awaitFirstEvent waits until the run has an event. Before that, a snapshot cannot tell the client that the run has begun. And
+// without a snapshot, the client would lack the earlier messages of the thread.
+func (t *tail) awaitFirstEvent(ctx context.Context) error {
 	begun := false
 	err := t.Follow(ctx, func() (flow.Next, error) {
 		run, err := t.api.Reader.RunHead(ctx, t.sel.run)
-		if begun = err == nil && run.Tail > 0; begun || err != nil {
+		begun = err == nil && run.Tail > 0
+		if begun || err != nil {
 			return flow.End, err
 		}
 		return flow.Wait, t.Open()
@@ -55,33 +66,36 @@ func (t *tail) awaitFirst(ctx context.Context) error {
 	return err
 }
 
-// prelude builds the snapshot for a joining client, and sets the offset at which the tail goes on (t.sel.from) to that of the
-// snapshot. The snapshot's events have no ids: a client that reconnects before the first event with an id gets a new snapshot.
-// If the run has ended, the offset is that of its terminal event, because the client needs that event. If the run has no events,
-// the offset is 0.
-//
-// Folds.Answer limits the memory for responses that are built from projections. The result counts against that limit until
-// free is called.
-func (t *tail) prelude(ctx context.Context) (frames []byte, free func(), err error) {
-	free, err = t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		frames, err = t.buildPrelude(ctx)
+// sendSnapshot opens the response, and writes the snapshot.
+func (t *tail) sendSnapshot(ctx context.Context) error {
+	var frames []byte
+	// Answer counts the frames in the node's memory budget, until free is called.
+	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+		frames, err = t.prelude(ctx)
 		return frames, err
 	})
-	return frames, free, err
+	if err != nil {
+		return err
+	}
+	defer free()
+	if err := t.Open(); err != nil || len(frames) == 0 {
+		return err
+	}
+	return t.Send(frames)
 }
 
-func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
+// prelude moves the cursor to the end of the run, and returns the snapshot at that offset as server-sent events. These have no
+// ids, so a client that reconnects before the next event gets a new snapshot.
+func (t *tail) prelude(ctx context.Context) ([]byte, error) {
 	run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 	if err != nil {
 		return nil, err
 	}
-	at := run.Tail
-	if run.TerminalOffset != nil {
-		at = *run.TerminalOffset
+	t.sel.from = run.Tail
+	if run.TerminalOffset != nil { // the run has ended, and the client still needs its terminal event
+		t.sel.from = *run.TerminalOffset
 	}
-	t.sel.from = at
-	// t.joinScope is the scope that the client wants the snapshot of, such as the whole thread.
-	events, err := t.stateEvents(ctx, at, *t.joinScope)
+	events, err := t.joinAt(ctx, t.sel.from)
 	var frames []byte
 	for _, raw := range events {
 		frames = sse.AppendJSON(frames, raw)
@@ -89,11 +103,10 @@ func (t *tail) buildPrelude(ctx context.Context) ([]byte, error) {
 	return frames, err
 }
 
-// rejoin is for a client that got a snapshot of the scope t.rejoinScope earlier, and reconnects after an event. It builds the
-// snapshot at the client's position only to set up t.converter, and sends nothing.
-func (t *tail) rejoin(ctx context.Context) error {
+// restoreConverter sets up the converter for a client that reconnects. It builds the snapshot at the cursor, but does not send it.
+func (t *tail) restoreConverter(ctx context.Context) error {
 	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		_, err := t.stateEvents(ctx, t.sel.from, *t.rejoinScope)
+		_, err := t.joinAt(ctx, t.sel.from)
 		return nil, err
 	})
 	if err == nil {
@@ -102,9 +115,9 @@ func (t *tail) rejoin(ctx context.Context) error {
 	return err
 }
 
-// stateEvents returns the events of a snapshot, which tell a client the messages and the state at an offset. It also sets
-// t.converter and t.scope, with which the later events are converted.
-func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Scope) (events [][]byte, err error) {
+// joinAt sets up t.converter for a client that joins at an offset, and returns the events of its snapshot.
+func (t *tail) joinAt(ctx context.Context, at event.Offset) (events [][]byte, err error) {
+	scope := t.snapshot.scope
 	run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 	if err != nil {
 		return nil, err
@@ -117,97 +130,14 @@ func (t *tail) stateEvents(ctx context.Context, at event.Offset, scope event.Sco
 	if err != nil {
 		return nil, err
 	}
-	var connect [][]byte
+	var snapshot [][]byte
 	if at > 0 { // before a run's first event there is no state to send
-		connect = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.known)
+		snapshot = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.snapshot.known)
 	}
-	t.converter, t.scope = projection.Join(run.RunID, run.ThreadID, transcript), scope
-	// The snapshot's own events pass through the converter, too. Tell converts an event that already has the snapshot's ids.
-	for _, e := range connect {
+	t.converter = projection.Join(run.RunID, run.ThreadID, transcript)
+	// The converter must see all that the client gets, so the snapshot passes through it, too.
+	for _, e := range snapshot {
 		events = append(events, t.converter.Tell(e)...)
 	}
 	return events, nil
-}
-
-// sendJoined writes records for a client that joined.
-func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
-	buf := flow.NewChunk()
-	defer flow.FreeChunk(buf)
-	for _, r := range records {
-		var err error
-		switch {
-		// The event removes a message or a call. AG-UI can express that only with a new list of all messages, so the
-		// transcript includes this event.
-		case projection.Withdraws(r.Raw):
-			err = t.sendWithTranscript(ctx, buf, r, r.Offset+1, t.converter.Withdrawal)
-		// The agent has sent a MESSAGES_SNAPSHOT. Its conversion needs the transcript before this event.
-		case projection.IsSnapshot(r.Raw):
-			err = t.sendWithTranscript(ctx, buf, r, r.Offset, t.converter.Snapshot)
-		default:
-			err = t.addJoined(buf, r, t.converter.Event(r.Raw))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return t.flush(buf)
-}
-
-// addJoined adds the events that stand for a record to buf, or writes them if they are large. Only the last one has the
-// record's id. So a client that reconnects in between gets all of them again.
-func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
-	for i, raw := range events {
-		r.Raw = raw
-		switch {
-		case i < len(events)-1:
-			*buf = sse.AppendJSON(*buf, raw)
-		case !flow.IsLarge(1, raw): // 1 is the number of events
-			*buf = t.frame.append(*buf, &r)
-		default:
-			if err := t.flush(buf); err != nil {
-				return err
-			}
-			return t.sendLarge(nil, r)
-		}
-	}
-	return nil
-}
-
-// sendWithTranscript writes buf, and then the events into which convert turns a record. convert gets the transcript up to an
-// offset. It is computed again, because it would take much memory to keep one for each client.
-func (t *tail) sendWithTranscript(ctx context.Context, buf *[]byte, r event.Record, upTo event.Offset, convert func([]byte, projection.Fold) [][]byte) error {
-	var events [][]byte
-	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		transcript, _, err := t.api.Reader.Fold(ctx, t.sel.run, projection.KindTranscript, &upTo, t.scope)
-		if err != nil {
-			return nil, err
-		}
-		events = convert(r.Raw, transcript)
-		// The returned bytes only say how much memory stays reserved during the write. The largest event stands for all.
-		var largest []byte
-		for _, raw := range events {
-			if len(raw) > len(largest) {
-				largest = raw
-			}
-		}
-		return largest, nil
-	})
-	if err != nil {
-		return err
-	}
-	defer free()
-	if err := t.addJoined(buf, r, events); err != nil {
-		return err
-	}
-	return t.flush(buf)
-}
-
-// flush writes buf and empties it.
-func (t *tail) flush(buf *[]byte) error {
-	if len(*buf) == 0 {
-		return nil
-	}
-	err := t.Send(*buf)
-	*buf = (*buf)[:0]
-	return err
 }

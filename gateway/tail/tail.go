@@ -3,7 +3,6 @@ package tail
 import (
 	"context"
 	"errors"
-	"net/http"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
@@ -11,35 +10,25 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// tail streams a run to one reader. The reader gets every event after its cursor, once and in order: first the
-// stored events, then new ones as they arrive. A tail is only woken when there is something new, and then
-// reads from its own offset. So nothing is queued for it, and it holds at most one part of the run in memory. While it
-// waits at the end of the run, a [fanOut] can write to its reader: that sends each new event to all tails that wait there.
+// tail streams a run to one reader: every event from its cursor on, once and in order.
 //
-// A tail ends after the terminal event, after the last stored event if it does not follow the run (Finite), between two events
-// when the gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
-// It never skips an event: a disconnected reader continues from its cursor. A tail that does not follow aborts its response
-// unless it has sent everything.
+// Say a run has the events 0 to 5, and a reader requests ?from=4. The cursor, sel.from, is 4. The tail reads a page with the
+// events 4 and 5, and writes it. The cursor is now 6, and so is page.Tail, the offset after the run's last event. So the tail
+// sleeps until the run changes, and then reads from 6. Nothing is queued for it, and it holds at most one page in memory.
 //
-// The cursor is sel.from, the offset of the next event to send. The field Tail of a page or a run is something else: the offset
-// after the run's last event.
-//
-// A client can also "join" a run (?join=snapshot). Instead of the old events, it then gets a snapshot of the conversation, and
-// after that the new events, converted to fit the snapshot. A scope says which runs' messages the snapshot has.
+// A tail ends when it has sent all that was requested. It ends early when the gateway drains, when the reader needs longer than
+// FlushTimeout for a write, or when the reader disconnects. The reader then continues from its cursor. A Finite tail, which sends
+// only the stored events, aborts its response if it ends early.
 type tail struct {
-	flow.Feed
-	api              *API
-	sel              selection
-	frame            framer
-	joinScope        *event.Scope       // the client joins: it first gets a snapshot of this scope. nil: it gets the events
-	rejoinScope      *event.Scope       // the client got a snapshot of this scope in an earlier request, and now reconnects
-	known            []string           // ids of the messages that a joining client already has
-	converter        *projection.Joined // converts events so that they fit the client's snapshot; nil without a snapshot
-	scope            event.Scope        // that of joinScope or rejoinScope; connect.go sets it with converter
-	buffer           *sharedBuffer      // what this tail shares with the run's other tails; nil: nothing
-	awaitsFirstEvent bool               // set by [API.Connect]: the snapshot is delayed until the run has an event
+	flow.Feed // the response
+	api       *API
+	sel       selection
+	frame     framer // encodes an event for the response
+	sent      int    // the number of events that were sent
 
-	sent int // the number of events that were sent
+	snapshot  snapshotOptions    // for a reader that gets a snapshot instead of the earlier events (connect.go)
+	converter *projection.Joined // makes the later events fit that snapshot; nil without one
+	buffer    *sharedBuffer      // shared with the other tails at the end of the run (tail_sharing.go), or nil
 }
 
 // serve responds to the request. It returns an error only if the response has not begun.
@@ -57,56 +46,36 @@ func (t *tail) serve() error {
 
 // run streams from the first read to the end.
 func (t *tail) run(ctx context.Context) error {
-	// Begin calls locate, and can repeat it while there is no leader. found is false if it gives up, with or without an error.
-	var page event.Page
-	found, err := t.Begin(ctx, func() (err error) {
-		page, err = t.locate(ctx)
+	hasBody, err := t.start(ctx)
+	if !hasBody || err != nil {
 		return err
-	})
-	if !found || err != nil {
-		return err
-	}
-	// The run has ended, and the reader has all of it. Begin can have opened the response while it waited for a leader.
-	if t.SSE && page.Ended && t.sel.from >= page.Tail {
-		if !t.Opened {
-			t.Opened = true
-			t.C.Writer.WriteHeader(http.StatusNoContent) // tells an EventSource to stop
-		}
-		return nil
-	}
-	if err := t.start(ctx, &page); err != nil {
-		return err
-	}
-	if t.C.Request.Method == http.MethodHead {
-		return nil // a HEAD request has no body to wait for
 	}
 	return t.sendEvents(ctx)
 }
 
-// sendEvents writes the body of the response. At first, this goroutine reads and writes by itself. When it waits at the end of the
-// run together with other tails, and its connection allows direct writes, the run's fan-out takes over, in receive.
+// sendEvents writes the body of the response, until the tail ends.
 func (t *tail) sendEvents(ctx context.Context) error {
 	defer t.leaveBuffer()
-	var direct *flow.Direct
+	var forFanOut *flow.Direct // the reader's connection, once one goroutine can write to it for all waiting tails
 	// Pump calls the function until it returns End. After Again it does so at once, and after Wait when the run has changed.
 	err := t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
 		next, err := t.step(ctx)
-		if next == flow.Wait && !t.Finite && t.buffer != nil && t.buffer.shared() {
-			if direct = t.Direct(); direct != nil {
-				return flow.End, err // this ends only Pump: the response continues in receive
+		if next == flow.Wait && !t.Finite && t.sharesBuffer() {
+			if forFanOut = t.Direct(); forFanOut != nil {
+				return flow.End, err // this ends only Pump, not the response
 			}
 		}
 		return next, err
 	})
-	if err != nil || direct == nil {
+	if err != nil || forFanOut == nil {
 		return err
 	}
-	return t.receive(ctx, direct)
+	return t.continueInFanOut(ctx, forFanOut)
 }
 
-// step sends the next part of the run.
+// step sends the next page of the run, and says how to go on.
 func (t *tail) step(ctx context.Context) (flow.Next, error) {
-	page, err := t.sendNextPart(ctx)
+	page, err := t.sendNextPage(ctx)
 	switch {
 	case err != nil || t.over(&page):
 		return flow.End, err
@@ -117,72 +86,6 @@ func (t *tail) step(ctx context.Context) (flow.Next, error) {
 	return flow.Wait, nil
 }
 
-// receive lets the run's fan-out write to the reader. The tail only does what the fan-out cannot do.
-func (t *tail) receive(ctx context.Context, direct *flow.Direct) error {
-	// r decides who writes to the reader: this tail after r.resume, and the fan-out after an r.pause at the end of the run.
-	// Both calls pass the cursor on.
-	r := t.buffer.fanOut.add(t, direct)
-	defer r.Close()
-	// From here on, the fan-out wakes this tail, and only if the tail has something to do.
-	t.Watch.Close()
-	t.Watch = r
-	f := flow.Follower{Live: t.Live, Watch: r}
-	return f.Follow(ctx, func() (flow.Next, error) {
-		var err error
-		if t.sel.from, err = r.resume(); err != nil {
-			return flow.End, err
-		}
-		next, err := t.step(ctx)
-		r.pause(t.sel.from, next == flow.Wait)
-		return next, err
-	})
-}
-
-// joinBuffer lets a tail that has reached the end of the run share the next events with the other tails there.
-func (t *tail) joinBuffer() {
-	// A tail with converted events or with a limit sends other bytes than the rest, so it cannot share them.
-	if t.buffer == nil && t.converter == nil && t.sel.limit == 0 {
-		t.buffer = t.api.buffers.join(t.sel.run, &t.frame)
-	}
-}
-
-func (t *tail) leaveBuffer() {
-	if t.buffer != nil {
-		t.api.buffers.leave(t.buffer)
-	}
-}
-
-// start begins the response, with a snapshot if the request asks for one.
-func (t *tail) start(ctx context.Context, located *event.Page) error {
-	if t.rejoinScope != nil {
-		if err := t.rejoin(ctx); err != nil {
-			return err
-		}
-	}
-	if t.joinScope == nil {
-		if located.Ended && t.sel.from < located.Tail && t.C.Request.Method != http.MethodHead {
-			// The events may be in the archive. The response begins when their first part is read. Otherwise a reader
-			// would get 200 and no event each time that it reconnects, and never the reason.
-			return nil
-		}
-		return t.Open()
-	}
-	// Under [API.Connect], a snapshot needs the run's first event, so wait for it.
-	if err := t.awaitFirst(ctx); err != nil {
-		return err
-	}
-	// The prelude has the events of the snapshot.
-	prelude, free, err := t.prelude(ctx)
-	if err != nil {
-		return err
-	}
-	defer free()
-	if err := t.Open(); err != nil || len(prelude) == 0 {
-		return err
-	}
-	return t.Send(prelude)
-}
-
 // over reports whether everything that was requested has been sent.
 func (t *tail) over(p *event.Page) bool {
 	if t.sel.limit > 0 && t.sent >= t.sel.limit {
@@ -191,22 +94,21 @@ func (t *tail) over(p *event.Page) bool {
 	return t.sel.from >= p.Tail && (p.Ended || t.Finite)
 }
 
-// sendNextPart reads the next part of the run and writes it. The part is small if other tails with slow readers hold
-// much memory.
-func (t *tail) sendNextPart(ctx context.Context) (event.Page, error) {
-	if t.buffer != nil && t.buffer.shared() {
+// sendNextPage reads the events at the cursor, writes them, and moves the cursor. The returned page has no records.
+func (t *tail) sendNextPage(ctx context.Context) (event.Page, error) {
+	if t.sharesBuffer() {
 		if page, done, err := t.sendShared(ctx); done {
 			return page, err
 		}
 	}
-	most := flow.ChunkRecords
+	maxRecords := flow.ChunkRecords
 	if t.sel.limit > 0 {
-		most = min(most, t.sel.limit-t.sent)
+		maxRecords = min(maxRecords, t.sel.limit-t.sent)
 	}
-	// Piece reserves memory for this read, and says how many bytes it may have.
-	bytes, free := t.Live.Piece(flow.ChunkBytes)
+	// Reserve memory for the page. It gets less if tails with slow readers hold much.
+	maxBytes, free := t.Live.Piece(flow.ChunkBytes)
 	defer free()
-	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, most, bytes)
+	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, maxRecords, maxBytes)
 	if errors.Is(err, event.ErrOffsetOutOfRange) && !t.Finite {
 		return event.Page{}, t.Open() // this node has replaced its state, as in a repair, and has not caught up yet
 	}
@@ -220,32 +122,15 @@ func (t *tail) sendNextPart(ctx context.Context) (event.Page, error) {
 	if err := t.sendRecords(ctx, &page); err != nil {
 		return page, err
 	}
-	t.sel.from += event.Offset(n)
-	t.sent += n
-	t.Live.EventsTailed.Add(float64(n))
+	t.advance(n)
 	return page, nil
 }
 
-// sendShared writes the run's newest events, which were read and encoded once for all its tails. It returns false
-// if this tail must read by itself, because it is the only one or has other events to send.
-func (t *tail) sendShared(ctx context.Context) (page event.Page, done bool, err error) {
-	// s has the encoded events from the cursor on. It is nil after an error, and if this tail must read by itself.
-	s, err := t.buffer.upTo(ctx, t.api.Reader, t.Watch.Version(), t.sel.from)
-	if s == nil {
-		return page, err != nil, err
-	}
-	page = event.Page{Tail: s.tail, Ended: s.ended}
-	n := s.end() - t.sel.from
-	if n == 0 {
-		return page, true, nil
-	}
-	if err := t.Send(s.after(t.sel.from)); err != nil {
-		return page, true, err
-	}
-	t.sel.from += n
-	t.sent += int(n)
+// advance moves the cursor past n events that were sent.
+func (t *tail) advance(n int) {
+	t.sel.from += event.Offset(n)
+	t.sent += n
 	t.Live.EventsTailed.Add(float64(n))
-	return page, true, nil
 }
 
 // sendRecords writes the records of a page. It also removes them from the page: a write can take long, and
@@ -278,33 +163,4 @@ func (t *tail) sendLarge(before []byte, r event.Record) error {
 		}
 	}
 	return t.SendLarge(head, raw, end, sse.Flatten)
-}
-
-// locate checks that the run and the cursor exist. Settle first waits until this node is as fresh as the request demands. If
-// the run or the offset is missing then, Prove lets the node catch up and reads again, so that "not found" is certain.
-func (t *tail) locate(ctx context.Context) (page event.Page, err error) {
-	if err := t.api.State.Settle(ctx, t.sel.run, t.sel.fresh); err != nil {
-		return page, err
-	}
-	err = t.api.State.Prove(ctx, func() error {
-		// Read one event at the cursor. This checks the cursor, and the page also has the run's tail and whether the
-		// run has ended.
-		page, err = t.api.Reader.Records(ctx, t.sel.run, t.sel.from, 1, 1)
-		return t.pastEnd(ctx, &page, err)
-	})
-	return page, err
-}
-
-// pastEnd turns a cursor after the end of an ended run into an empty page. There is nothing to wait for; a
-// server-sent event stream then gets 204.
-func (t *tail) pastEnd(ctx context.Context, page *event.Page, err error) error {
-	if !t.SSE || !errors.Is(err, event.ErrOffsetOutOfRange) {
-		return err
-	}
-	run, runErr := t.api.Reader.RunHead(ctx, t.sel.run)
-	if runErr != nil || !run.Ended {
-		return err
-	}
-	*page = event.Page{Tail: run.Tail, Ended: true}
-	return nil
 }

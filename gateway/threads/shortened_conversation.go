@@ -14,14 +14,15 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// An envelope is a thread's conversation, shortened to a size limit and in the format of a model's API, so that it can be the
-// prompt of a new run. Package projection calls the options a Packing, and the result a Rehydration.
+// An envelope is a thread's conversation, shortened to a size limit, so that it can be the prompt of a new run. For example,
+// ?format=openai&maxChars=50000 returns the newest messages that fit into 50,000 characters, in OpenAI's format.
+//
+// A host adds ?head=r3&at=1. The conversation then ends before offset 1 of its run r3, and so is the same for each host of r3.
 
 // maxEnvelopeChars is the largest size that a request can ask for. No model accepts more.
 const maxEnvelopeChars = 10_000_000
 
-// getEnvelope is GET /v1/threads/{threadId}/envelope. It returns the shortened conversation for the start of a
-// new run.
+// getEnvelope is GET /v1/threads/{threadId}/envelope.
 func (api *API) getEnvelope(c *gin.Context) error {
 	r, err := threadOf(c)
 	if err != nil {
@@ -30,8 +31,6 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1} // the response lists no runs, so the smallest page is enough
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
 	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
-	// The parameter "head" names the run with which the conversation ends. The parameter "at" is an offset in that run. A host
-	// sends its own run and a fixed offset. So each host of that run reads the same messages.
 	at := (*event.Offset)(r.q.Number("at"))
 	if at != nil && sel.Head == "" {
 		r.q.Fail("at", "needs head")
@@ -43,7 +42,13 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	cursors := api.cursorsFor(c)
 	return api.respondWithThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
 		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil}
-		transcript, err := api.transcriptToPack(c.Request.Context(), t, sel.Head, at, &packing)
+		var transcript projection.Fold
+		var err error
+		if at == nil {
+			transcript, err = api.history().exported(c.Request.Context(), t, sel.Head)
+		} else {
+			transcript, packing.OlderRun, err = api.transcriptForHost(c.Request.Context(), sel.Head, *at)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -64,32 +69,25 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	})
 }
 
-// transcriptToPack returns the messages for an envelope. If the offset at is given, they are the branch that ends at this offset
-// of the run with the id head.
+// transcriptForHost returns the messages of the branch that ends before the offset at of the run head.
 //
-// Each host of that run must get the same envelope, also after an upgrade of the cluster. So if the run began before
-// [event.LevelLifetimes], the function sets packing.OlderRun. The envelope then keeps the rules of that time: for example, it
-// can lack the user's newest message.
-func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.RunID, at *event.Offset, packing *projection.Packing) (projection.Fold, error) {
-	if at == nil {
-		return api.history().exported(ctx, t, head)
-	}
+// The envelope of that run must also stay the same after an upgrade of the cluster. So the transcript is computed by the rules from
+// the time when the run began. olderRun says that older rules apply to the shortening, too: see [projection.Packing.OlderRun].
+func (api *API) transcriptForHost(ctx context.Context, head event.RunID, at event.Offset) (_ projection.Fold, olderRun bool, _ error) {
 	run, err := api.Runs.RunHead(ctx, head)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	roster := api.Threads.Roster()
-	packing.OlderRun = !roster.HadLifetimes(run.StartedAt)
-	// For the same reason, a run can keep an earlier order in which a MESSAGES_SNAPSHOT is merged. Kind chooses that order.
-	branch, _, err := api.Runs.Fold(ctx, head, hosthistory.Kind(roster, &run), at, event.ScopeBranch)
-	return branch, err
+	branch, _, err := api.Runs.Fold(ctx, head, hosthistory.Kind(roster, &run), &at, event.ScopeBranch)
+	return branch, !roster.HadLifetimes(run.StartedAt), err
 }
 
 // appendEnvelope appends the response with the envelope env, without its closing brace.
 func appendEnvelope(dst []byte, t *threadRead, env *projection.Rehydration, format projection.EnvelopeFormat, cursors cursorForm) []byte {
 	dst = response.AppendString(append(dst, `{"threadId":`...), string(t.ThreadID))
-	dst = append(cursors.append(append(dst, `,"cursor":"`...), t.Cursor), `","format":"`...)
-	dst = append(append(dst, format...), `",`...)
+	dst = cursors.append(append(dst, `,"cursor":"`...), t.Cursor)
+	dst = append(dst, `","format":"`+string(format)+`",`...)
 	if env.System != "" {
 		dst = append(response.AppendString(append(dst, `"system":`...), env.System), ',')
 	}
