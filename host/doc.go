@@ -11,9 +11,11 @@
 //	prompt_handler.go, run_create.go          the message becomes a run
 //	turn_begin.go, turn_prepare.go    the host waits for the previous turn, and closes what it has left unfinished
 //	session_restore.go                the agent loads the session, if necessary, from the record in session_record.go
+//	native_session.go                 or it creates a new one
 //	turn.go, session_updates.go       the agent works, and its updates become events
 //	permission_request.go             the agent requests a permission, which ends the run with an interrupt
-//	permission_resume.go            a client's decision begins the next run of the turn
+//	permission_resume.go              a client's decision begins the next run of the turn
+//	permission_decision.go            the agent gets that decision
 //	prompt_cancel.go, turn_stop.go    a client stops the turn; stale_interrupts.go cleans up afterwards
 //	held_run.go, run_writer.go        the events are written to the log
 //	event_stream*.go                  the clients receive the events from the log

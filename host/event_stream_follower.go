@@ -2,9 +2,7 @@ package host
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 
 	"github.com/runlog/runlog/client"
@@ -13,50 +11,45 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// This file reads a session's thread from the log, and translates its events into the ACP messages for one client.
+// An ACP client gets all its messages from the log. A session is a thread, and this file follows it for one client's event stream.
+// For example, the text of a reply becomes session/update notifications, and the end of the run becomes the response to the
+// client's session/prompt request.
 
-// replay is what a client gets again when it loads or resumes a session.
-type replay struct {
-	until            event.ThreadCursor // the end of the thread at that moment
-	withConversation bool               // the client gets the conversation, and not only the interrupt
-	interrupt        json.RawMessage    // the open interrupt, or nil
-	sent             chan struct{}      // closed when the stream has sent everything
-}
-
-// follower reads one session for one stream. It passes each message, with the client's position after it, to deliveries.
+// follower reads one session for one event stream.
 type follower struct {
 	h          *Host
 	connection string // the id of the client's connection, by which its own prompts are recognised
 	session    event.ThreadID
-	deliveries chan<- delivery
+	deliveries chan<- delivery // to the event stream: each message, with the client's position in the thread after it
 	ctx        context.Context
 	stop       context.CancelFunc
 }
 
-// follow sends the session's messages from a position until f.ctx ends. r can be nil.
+// follow sends the session's messages from a position until f.ctx ends. If r is not nil, it first sends that replay.
 func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	if r != nil {
 		from = f.sendReplay(from, r)
 	}
-	request, ok := f.findPrompt(from)
+	prompt, ok := f.findPrompt(from)
 	if !ok {
 		return
 	}
-	reader := translation.NewReader(string(f.session), f.connection, request)
+	reader := translation.NewReader(string(f.session), f.connection, prompt)
 	f.read(from, func(record event.ThreadRecord) bool {
 		message := reader.Message(record.Raw)
-		// The message is the response to a stopped prompt. Close the prompt's pending interrupts before it is sent, so that a
-		// client that has this response finds none.
-		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
+		if message == nil {
+			return true
+		}
+		// A client that has the response to a stopped prompt must find none of its interrupts pending. So close them first.
+		if bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
 			f.h.afterStop(f.ctx, f.h.sessions.getOrCreate(f.session))
 		}
-		return message == nil || f.send(delivery{at: record.Cursor, message: message})
+		return f.send(delivery{at: record.Cursor, message: message})
 	})
 }
 
-// findPrompt returns the client's session/prompt request that the run at this position executes. The end of the run becomes the
-// response to that request. The run's first event names the request, but a stream that begins inside the run does not see that
-// event. ok is false if the stream must end.
+// findPrompt returns the session/prompt request that the run at this position executes, or nil. The response needs its id. Only the
+// run's first event has that, and a stream that begins inside the run does not see this event. ok is false if the stream must end.
 func (f *follower) findPrompt(at event.ThreadCursor) (prompt *translation.Request, ok bool) {
 	for {
 		prompt, err := promptRequestAt(f.ctx, f.h.cfg.Client, f.session, at)
@@ -70,64 +63,28 @@ func (f *follower) findPrompt(at event.ThreadCursor) (prompt *translation.Reques
 	}
 }
 
-// sendReplay sends a replay to a client that is at position, and returns its new position.
-func (f *follower) sendReplay(position event.ThreadCursor, r *replay) event.ThreadCursor {
-	reader := translation.NewReader(string(f.session), f.connection, nil)
-	// Question converts the interrupt back to the agent's permission request.
-	interrupt := reader.Question(r.interrupt)
-	if r.withConversation {
-		position = f.sendConversation(reader, position, r.until)
+// promptRequestAt is one try of findPrompt. At the start of a run it returns nil, because the stream will see the first event.
+func promptRequestAt(ctx context.Context, c *client.Client, session event.ThreadID, at event.ThreadCursor) (*translation.Request, error) {
+	if at.Offset == 0 {
+		return nil, nil
 	}
-	// If the client is still before the end of the replay, the live stream reaches the interrupt later. Do not send it twice.
-	if isBefore(position, r.until) {
-		interrupt = nil
+	// The loop reads only the run's first event, which has its input.
+	for record, err := range c.ThreadTail(ctx, session, event.ThreadCursor{Ordinal: at.Ordinal}) {
+		if err != nil {
+			return nil, err
+		}
+		in, err := translation.InputOf(record.Raw)
+		prompt := in.ForwardedProps.ACP // set if an ACP client has sent the prompt
+		if err != nil || prompt != nil || len(in.Resume) == 0 {
+			return prompt, nil
+		}
+		// The run resumes an interrupt, so it continues the prompt of the interrupted run.
+		if interrupted, ok := interruptedRun(in.Resume[0].InterruptID); ok {
+			return promptRequestOf(ctx, c, interrupted)
+		}
+		return nil, nil
 	}
-	// A delivery without a message writes nothing, but still has r.sent closed.
-	f.send(delivery{at: position, message: interrupt, sent: r.sent})
-	return position
-}
-
-// sendConversation sends the thread from its start up to end, and returns the client's new position.
-func (f *follower) sendConversation(reader *translation.Reader, position, end event.ThreadCursor) event.ThreadCursor {
-	f.read(event.ThreadCursor{}, func(record event.ThreadRecord) bool {
-		if isBefore(end, record.Cursor) {
-			return false
-		}
-		messages := reader.Replay(record.Raw)
-		isNewToClient := isBefore(position, record.Cursor)
-		if isNewToClient {
-			position = record.Cursor
-		}
-		// A replay leaves out responses, but the client may still wait for the response to its own prompt.
-		if isNewToClient && messages == nil {
-			if message := reader.Message(record.Raw); isResponse(message) {
-				messages = append(messages, message)
-			}
-		}
-		for _, message := range messages {
-			f.send(delivery{at: position, message: message})
-		}
-		return isBefore(record.Cursor, end)
-	})
-	return position
-}
-
-func isResponse(message json.RawMessage) bool {
-	return message != nil && fieldsOf(message)["method"] == nil
-}
-
-func isBefore(a, b event.ThreadCursor) bool {
-	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset)) < 0
-}
-
-func (f *follower) send(d delivery) bool {
-	d.from = f
-	select {
-	case f.deliveries <- d:
-		return true
-	case <-f.ctx.Done():
-		return false
-	}
+	return nil, context.Cause(ctx)
 }
 
 // read follows the thread from a position, until do returns false or the session is gone.
@@ -159,27 +116,13 @@ func isSessionGone(err error) bool {
 	return errors.Is(err, event.ErrOffsetOutOfRange) || errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)
 }
 
-// promptRequestAt returns the prompt that is being executed at a position inside a run. At the start of a run it
-// returns nil.
-func promptRequestAt(ctx context.Context, c *client.Client, session event.ThreadID, at event.ThreadCursor) (*translation.Request, error) {
-	if at.Offset == 0 {
-		return nil, nil
+// send passes a delivery to the event stream. It returns false if the stream has ended.
+func (f *follower) send(d delivery) bool {
+	d.from = f
+	select {
+	case f.deliveries <- d:
+		return true
+	case <-f.ctx.Done():
+		return false
 	}
-	// Only the first event of the run is read: its RUN_STARTED has the input. If an ACP client has sent the prompt, the input
-	// names it (ForwardedProps.ACP). A run that was created in another way has a prompt only if it resumes an interrupt: that
-	// of the interrupted run.
-	for record, err := range c.ThreadTail(ctx, session, event.ThreadCursor{Ordinal: at.Ordinal}) {
-		if err != nil {
-			return nil, err
-		}
-		in, err := translation.InputOf(record.Raw)
-		if err != nil || in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
-			return in.ForwardedProps.ACP, nil
-		}
-		if interrupted, ok := interruptedRun(in.Resume[0].InterruptID); ok {
-			return promptRequestOf(ctx, c, interrupted)
-		}
-		return nil, nil
-	}
-	return nil, context.Cause(ctx)
 }

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,18 +9,19 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/host/jsonrpc"
 )
 
-// The agent is an ACP program that the host starts. It has its own copy of each session, the "native" session, under its own
-// id. A new process of the agent must first load that copy. If it cannot, the host creates a new native session, and marks the
-// session's stored record with NeedsHistory, so that the agent gets the conversation so far.
+// The agent has its own copy of each session, the "native" session. After a restart of the agent, or on another host, the new
+// process does not have it open. This file restores it from the session's record, which is stored in the cluster:
+//
+//  1. The agent loads the native session from its disk. If it cannot, it creates a new one.
+//  2. If the agent then lacks the user's last prompt, the record gets NeedsHistory. The next prompt includes the conversation.
+//  3. The agent gets the session's settings again, such as its mode (session_settings.go).
 
 // loadTimeout is how long the agent can take to load a session. After that, a new session replaces it.
 const loadTimeout = time.Minute
 
-// sessionRestorer loads sessions into the agent again, after the agent was restarted or the session has moved to
-// another host.
+// sessionRestorer restores sessions in the agent.
 type sessionRestorer struct {
 	client   *client.Client
 	name     event.HolderID // of this host
@@ -37,9 +37,13 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Nothing is loaded in two cases. isCurrentIn: the process has the session open with the record's parameters, and no other
-	// host has used it since. Or the process has it open in any way while a turn runs: new parameters wait for the turn's end.
-	if p := h.agent.running(); s.isCurrentIn(p, stored, h.cfg.Name) || s.isOpenIn(p) && s.currentTurn() != nil {
+	p := h.agent.running()
+	// The process has the session open with the record's parameters, and no other host has used it since.
+	if s.isCurrentIn(p, stored, h.cfg.Name) {
+		return p, nil
+	}
+	// New parameters wait for the end of a running turn.
+	if s.isOpenIn(p) && s.currentTurn() != nil {
 		return p, nil
 	}
 	// Loading needs the session for itself. So it waits for the turn of a prompt, and ends a background turn, which records
@@ -57,17 +61,16 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 
 // restore opens the session in the agent's current process, and keeps stored up to date. The caller holds s.turnLock.
 func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *record) (*process, error) {
-	// A login is the parameters of ACP's authenticate. If this host has none yet, it uses the one that the session has stored.
-	r.agent.offerLogin(stored.Login)
+	r.agent.offerLogin(stored.Login) // the agent gets the session's credentials, if this host has none yet
 	p, err := r.agent.ensureRunning(ctx)
 	if err != nil || s.isCurrentIn(p, *stored, r.name) {
 		return p, err
 	}
-	// During session/load, the agent replays the conversation. If that replay has the last prompt, the agent still knows it.
 	last, err := lastRequest(ctx, r.client, s.id)
 	if err != nil {
 		return nil, err
 	}
+	// Until endLoading, the agent's updates are not recorded. They are only searched for the last prompt.
 	s.beginLoading(last.text)
 	defer s.endLoading()
 	p, remembers, err := r.reloadOrReplace(ctx, p, s, *stored, last)
@@ -82,13 +85,9 @@ func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *recor
 	if err != nil {
 		return nil, err
 	}
-	// Choices are the session's settings, such as its mode, which decides what the agent may do without a permission. The new
-	// process must get them again.
 	err = r.restoreSettings(ctx, p, s, stored.Choices)
 	if len(stored.Choices) > 0 {
-		// The updates that the settings cause are no news. So wait until the agent has been quiet for replayQuiet. Meanwhile the
-		// session still counts as loading, and its updates are dropped.
-		s.awaitQuiet(ctx, replayQuiet)
+		s.awaitQuiet(ctx, replayQuiet) // so that the updates which the settings cause are not recorded either
 	}
 	// Mark the session as open, also if the agent has rejected the mode (errModeLost). So that error is reported only once, and
 	// the next prompt uses the agent's own mode.
@@ -149,40 +148,4 @@ func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, st
 	}
 	// Wait for the end of the replay. The result says whether the replay had the last prompt.
 	return s.awaitQuiet(ctx, replayMaxWait), nil
-}
-
-// closeNative lets a process free the resources of a session, if it has the session open.
-func closeNative(ctx context.Context, p *process, s *session) error {
-	open := s.isOpenIn(p)
-	s.setOpen(nil) // the session must be opened again, also if the agent cannot close it
-	if !open || !p.capabilities.Close {
-		return nil
-	}
-	_, err := p.Call(ctx, "session/close", withSession(nil, s.nativeID()), nil)
-	return err
-}
-
-// openNative creates a session in the agent, and returns the agent's response.
-func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session, params json.RawMessage) (json.RawMessage, error) {
-	// The agent can send updates before it names the new session's id. They are buffered until this function returns.
-	defer r.sessions.beginOpening()()
-	gotID := false
-	ctx, done := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("the agent did not respond to session/new within %s", startTimeout))
-	defer done()
-	// The callback runs before the agent's next message is handled. So the updates that follow the response find their session.
-	response, err := p.Call(ctx, "session/new", params, func(result json.RawMessage) {
-		var made struct {
-			SessionID string `json:"sessionId"`
-		}
-		_ = json.Unmarshal(result, &made) // the result is checked below
-		if made.SessionID != "" {
-			s.setOpenResponse(result)
-			r.sessions.bindNative(s, p, made.SessionID)
-			gotID = true
-		}
-	})
-	if err == nil && !gotID {
-		err = &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "the agent responded to session/new without a sessionId"}
-	}
-	return response, err
 }

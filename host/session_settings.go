@@ -12,72 +12,50 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// A new process of the agent has lost the settings of a session, such as its mode. This file stores each change in the
-// session's record, and repeats the settings after a restart. The record is what the cluster stores so that any host can open the
-// session again.
+// A new process of the agent has lost the settings of a session. Say a client sets the mode "plan", in which the agent changes no
+// files, and then the host dies. The next process must be in that mode, too. So this file stores each change in the session's
+// record in the cluster, and repeats the settings after a restart.
 
-const (
-	methodSetMode   = "session/set_mode"
-	methodSetOption = "session/set_config_option"
-)
-
-// setting is a request that changes a setting of the session. Its parameters have no sessionId.
-type setting struct {
-	Method string          `json:"method"`
-	Params json.RawMessage `json:"params"`
-}
-
-func modeSetting(mode string) setting {
-	return setting{methodSetMode, encode(map[string]string{"modeId": mode})}
-}
-
-func optionSetting(o translation.Option) setting {
-	return setting{methodSetOption, encode(map[string]any{"configId": o.ID, "value": o.Value})}
-}
-
-func (s setting) param(name string) (text string) {
-	_ = json.Unmarshal(fieldsOf(s.Params)[name], &text) // other values have no text
-	return text
-}
-
-// mode returns the mode that the request sets, or "" if it sets something else. ACP has two requests for the mode.
-func (s setting) mode() string {
-	switch {
-	case s.Method == methodSetMode:
-		return s.param("modeId")
-	case s.Method == methodSetOption && s.param("configId") == "mode":
-		return s.param("value")
+// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
+// request to change a setting, chosen has that request. Only the goroutine that reads from the agent calls storeSettings. So the
+// record has the agent's order, and has each change before a client sees it.
+func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting) error {
+	reported := translation.SettingsIn(raw)
+	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
+		return nil
 	}
-	return ""
-}
-
-// subject returns the same text for requests that change the same setting.
-func (s setting) subject() string {
-	if s.mode() != "" {
-		return methodSetMode
+	for _, c := range chosen {
+		s.applyReported(translation.Settings{Mode: c.mode()}) // the agent's response need not repeat the mode
 	}
-	return s.Method + " " + s.param("configId")
+	changes := append(chosen, s.applyReported(reported)...)
+	if len(changes) == 0 {
+		return nil
+	}
+	_, err := h.records.change(h.ctx, s, func(r *record) {
+		for _, c := range changes {
+			// Unsure: the agent has named a mode only in the text of a reply. The stored mode may be outdated then.
+			if reported.Unsure && !isCautiousMode(c.mode()) {
+				r.forgetMode() // a restarted agent uses its own default
+			} else {
+				r.choose(c)
+			}
+		}
+	})
+	return err
 }
 
-// choose adds a setting to the record as the newest one, and removes the older value of the same setting.
-func (r *record) choose(chosen setting) {
-	r.Choices = append(slices.DeleteFunc(r.Choices, func(s setting) bool { return s.subject() == chosen.subject() }), chosen)
-}
+// isCautiousMode reports whether a mode may be stored although only the text of a reply has reported it. A model could have made
+// that text up, so it must not select a mode in which the agent asks for fewer permissions.
+func isCautiousMode(mode string) bool { return mode == "plan" || mode == "default" }
 
-// forgetMode leaves the mode to the agent.
-func (r *record) forgetMode() {
-	r.Choices = slices.DeleteFunc(r.Choices, func(s setting) bool { return s.mode() != "" })
-}
-
-// applyReported updates s.openResponse, which has the session's current mode and options, with the settings that the agent reports.
-// It returns the changes for the record: a setting for the reported mode, and one for each option with a new value. While the
-// host restores the session in the agent (s.loading is set), it returns none.
+// applyReported updates the mode and the options that clients see when they load the session (s.openResponse). It returns the
+// changes for the record: the reported mode, and each option with a new value.
 func (s *session) applyReported(reported translation.Settings) []setting {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := translation.SettingsIn(s.openResponse).Options
 	s.openResponse = reported.Apply(s.openResponse)
-	if s.loading != nil {
+	if s.loading != nil { // the session is being restored, so the record must stay as it is
 		return nil
 	}
 	var changes []setting
@@ -93,40 +71,17 @@ func (s *session) applyReported(reported translation.Settings) []setting {
 	return changes
 }
 
-// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
-// request to change a setting, chosen has that request, which is stored first. Only the goroutine that reads from the agent calls
-// storeSettings. So the record has the agent's order, and has each change before a client sees it.
-func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting) error {
-	reported := translation.SettingsIn(raw)
-	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
-		return nil
-	}
-	// Put the chosen mode into s.openResponse, which clients see when they load the session. applyReported would return it as a
-	// change, but changes begins with chosen anyway.
-	for _, c := range chosen {
-		s.applyReported(translation.Settings{Mode: c.mode()})
-	}
-	changes := append(chosen, s.applyReported(reported)...)
-	if len(changes) == 0 {
-		return nil
-	}
-	_, err := h.records.change(h.ctx, s, func(r *record) {
-		for _, c := range changes {
-			// Unsure says that the agent has named the mode only in the text of a reply, which a model can make up. Such a report
-			// has no options. A mode that is not cautious is then not stored, and the stored one may be outdated.
-			if reported.Unsure && !isCautiousMode(c.mode()) {
-				r.forgetMode() // a restarted agent uses its own default
-			} else {
-				r.choose(c)
-			}
-		}
-	})
-	return err
+// choose adds a setting to the record as the newest one, and removes the older value of the same setting.
+func (r *record) choose(chosen setting) {
+	r.Choices = append(slices.DeleteFunc(r.Choices, func(s setting) bool { return s.subject() == chosen.subject() }), chosen)
 }
 
-// isCautiousMode reports whether a mode may be stored although only the text of a reply has reported it. A model could have made
-// that text up, so it must not select a mode in which the agent asks for fewer permissions.
-func isCautiousMode(mode string) bool { return mode == "plan" || mode == "default" }
+// forgetMode leaves the mode to the agent.
+func (r *record) forgetMode() {
+	r.Choices = slices.DeleteFunc(r.Choices, func(s setting) bool { return s.mode() != "" })
+}
+
+var errModeLost = errors.New("the restarted agent rejected the mode")
 
 // restoreSettings repeats the settings in a process that has just opened the session. It fails only if the agent
 // rejects the mode, because the mode decides what the agent may do without a permission.
@@ -150,5 +105,3 @@ func (r *sessionRestorer) restoreSettings(ctx context.Context, p *process, s *se
 	}
 	return failed
 }
-
-var errModeLost = errors.New("the restarted agent rejected the mode")
