@@ -2,38 +2,32 @@ package lease
 
 import (
 	"container/heap"
-	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/event"
 )
 
-// A claim is a host's request for a run. This file finds the run that a claim gets. It uses these words:
+// A claim is a host's request for runs, and its reach says from which threads. This file finds the runs that a claim gets, in an
+// order that is fair to tenants.
 //
-//   - An [offer] is a run that claims can get. It is "promised" when it was picked for a claim that is not applied yet.
-//   - The reach of a claim is the set of runs that its host wants and may write, given by prefixes of ids.
-//   - A [rank] is a position in the order in which claims get runs, the lowest first. Runs and tenants have one. A tenant with
-//     more runs on hosts has a worse rank, which makes the order fair.
-//   - An agent has a tree of its tenants, and each tenant has a tree of its runs. A [walk] goes through a tree by rank.
-//   - A slot is one unit of concurrency, of an agent or of a limit that runs share. The gate decides who can get a slot of
-//     an agent.
+// Say the tenant "a:" has the ready runs a1 and a2, "b:" has b1, and neither has a run on a host. The search returns a1, which is
+// then promised to the claim. Now "a:" has more runs on hosts, and so a worse [rank]. So b1 comes next, and then a2.
 
-// search finds the runs of one agent that a claim can get, in the order of their [rank]. It merges the runs of all tenants,
-// with one cursor for each. A tenant is "open" when it has a cursor. The search opens a tenant only when it can be the next.
+// search merges the ready runs of one agent's tenants, the lowest rank first. The agent has a tree of tenants, and each tenant has
+// a tree of runs. There can be many tenants, so the search opens a [cursor] for one only when its run can be the next.
 //
-// During a search, runs can be promised to claims, but the trees must not change. A promise only makes a tenant's rank worse.
-// So the rank in the tree is a lower bound: the tenant cannot come earlier.
+// The trees must not change during a search, so their ranks get outdated. But a promise only makes a tenant's rank worse: it cannot
+// come earlier than its tree says.
 type search struct {
 	readyRuns *readyRuns
 	agent     event.AgentName
 	reach     []event.Reach
 	accepts   func(*offer) bool // a run that it rejects once is not offered again
 
-	tenants  walk    // the tenants within the claim's reach, by rank
-	upcoming *node   // the tree node of the first tenant that is not open yet. A node's field "of" is its tenant or offer
-	open     cursors // of the open tenants
+	open     cursors // of the tenants that were opened
+	upcoming *node   // the first tenant that is not open yet, or nil
+	tenants  walk    // yields the tenants after it
 
-	// If the agent has no free slot, only borrowers can get a host: runs that may use the slot of a run that waits for them.
+	// For an agent without a free slot (slot_deadlocks.go).
 	borrowersKnown bool // findBorrowers has run, so borrowers is valid, even if it is empty
 	borrowers      []*offer
 }
@@ -69,16 +63,17 @@ func (s *search) first() *offer {
 		return s.firstBorrower()
 	}
 	for {
-		c := s.firstOpen()
-		// A tenant that is not open yet may have a better run than the best open one. Open it, and compare again.
-		if s.upcoming != nil && (c == nil || s.upcoming.rank.before(c.rank)) {
+		best := s.firstOpen()
+		if s.upcoming != nil && (best == nil || s.upcoming.rank.before(best.rank)) {
+			// This tenant may have a better run. Open it, and compare again.
 			s.openTenant(s.upcoming.of.(*tenant))
 			s.upcoming = s.tenants.next().node
-		} else if c == nil {
-			return nil
-		} else {
-			return c.head
+			continue
 		}
+		if best == nil {
+			return nil
+		}
+		return best.head
 	}
 }
 
@@ -112,104 +107,36 @@ func (s *search) firstOpen() *cursor {
 // advance moves a cursor to a run that the claim can get. Its head is nil if there is none.
 func (s *search) advance(c *cursor) {
 	for c.head == nil || !s.available(c.head) {
-		// The walk returns the next run, with the part of the reach through which it has found the run.
-		p := c.runs.next()
+		found := c.runs.next()
 		c.head = nil
-		if p.node == nil {
+		if found.node == nil {
 			return
 		}
-		if o := p.of.(*offer); p.reach.Covers(o.thread(), o.item.id) {
+		if o := found.of.(*offer); found.reach.Covers(o.thread(), o.item.id) {
 			c.head = o
 		}
 	}
 }
 
-// available reports whether the claim can get the run: no other claim has it, its limit has a slot, and accepts agrees. The run's
-// cohort is the group of ready runs that wait for the same limit.
+// available reports whether the claim can get the run.
 func (s *search) available(o *offer) bool {
-	return o.promised == nil && !(o.needsSlot() && s.readyRuns.cohortOf(o).full()) && s.accepts(o)
+	if o.promised != nil {
+		return false
+	}
+	limitIsFull := o.needsSlot() && s.readyRuns.cohortOf(o).full()
+	return !limitIsFull && s.accepts(o)
 }
 
-// fairRank returns the rank of the run's tenant, if this run is the tenant's next one. The name of an offer is its thread's id.
+// fairRank returns the rank that the run's tenant has now, if this run is the tenant's next one.
 func (s *search) fairRank(o *offer) rank {
-	return s.readyRuns.tenantRank(s.agent, event.Tenant(o.name), o.rank)
-}
-
-// firstBorrower is first for an agent without a free slot.
-func (s *search) firstBorrower() *offer {
-	if !s.borrowersKnown {
-		s.borrowersKnown, s.borrowers = true, s.findBorrowers()
-	}
-	for gate := s.readyRuns.gate(); len(s.borrowers) > 0; s.borrowers = s.borrowers[1:] {
-		if o := s.borrowers[0]; s.available(o) && gate.Admits(o.run()) {
-			return o
-		}
-	}
-	return nil
-}
-
-// findBorrowers returns the runs that may use the slot of another run. Without them, there can be a deadlock: all slots of the
-// agent belong to parents that wait for children, and the children wait for a slot.
-//
-// So a run that waits for a child (a caller) lends its slot to its first ready descendant. These descendants come first. Then
-// come the ready runs that hold a slot in a limit for which other runs may wait.
-func (s *search) findBorrowers() []*offer {
-	rr, all := s.readyRuns, s.readyRuns.byAgent[s.agent]
-	if all == nil || rr.settings.Of(s.agent).Paused {
-		return nil
-	}
-	var children, slotHolders []*offer
-	stuck := make(map[string]bool) // the tenants with a caller whose descendants cannot get a host
-	gate := rr.gate()
-	for _, lender := range gate.Lenders(s.agent) {
-		t := all.tenants[event.Tenant(lender)]
-		if t == nil {
-			continue
-		}
-		// The thread ids of a caller's descendants begin with its own thread id and "/".
-		c := newCursor(t, within(s.reach, string(lender)+"/"))
-		// Find the first available child in the threads below the lender. Setting head to nil makes advance skip a run.
-		for s.advance(c); c.head != nil && !c.head.run().Child; s.advance(c) {
-			c.head = nil
-		}
-		if c.head != nil {
-			children = append(children, c.head)
-		} else {
-			stuck[t.name] = true
-		}
-	}
-	// A run can hold a slot in a limit while it has no host. If the descendants wait for that limit, they can start only after
-	// this run has ended. So it may borrow a slot of the agent, too.
-	for o := range all.slotHolders {
-		blocks := stuck[event.Tenant(o.name)] || gate.Unblocks(o.run())
-		if blocks && slices.ContainsFunc(s.reach, func(r event.Reach) bool { return r.Covers(o.thread(), o.item.id) }) {
-			slotHolders = append(slotHolders, o)
-		}
-	}
-	fairly := func(x, y *offer) int { return s.fairRank(x).compare(s.fairRank(y)) }
-	slices.SortFunc(children, fairly)
-	slices.SortFunc(slotHolders, fairly)
-	return append(children, slotHolders...)
-}
-
-// within returns the part of a reach whose threads begin with prefix.
-func within(reach []event.Reach, prefix string) (part []event.Reach) {
-	for _, r := range reach {
-		if !r.OneThread && strings.HasPrefix(prefix, r.Threads) {
-			r.Threads = prefix
-		}
-		if strings.HasPrefix(r.Threads, prefix) {
-			part = append(part, r)
-		}
-	}
-	return part
+	return s.readyRuns.tenantRank(s.agent, event.Tenant(o.thread()), o.rank)
 }
 
 // cursor is the position of a search in the runs of one tenant.
 type cursor struct {
 	runs walk
-	head *offer
-	rank rank // among the tenants, when head was last ranked. At first, it comes before all others
+	head *offer // the tenant's next run for the claim; nil before the first and after the last
+	rank rank   // among the tenants, when head was last ranked. At first, it comes before all others
 }
 
 func newCursor(t *tenant, reach []event.Reach) *cursor {

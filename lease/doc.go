@@ -24,15 +24,20 @@
 //
 // Begin with lessor.go for leases, and with claims.go for claims.
 //
-//	lease_state.go, deadline_heap.go   the deadlines of one run or lock, and their order
-//	window_pause.go                    when a takeover window does not count, such as while a host for the run is alive
-//	claimable_runs.go, ready_runs.go           the runs that claims can get
-//	tenant_queues.go, ready_run_tree.go     their order, by agent and by tenant
-//	tenant_fairness.go                 which tenant was served last
-//	claim_search.go                    the next run for one claim
-//	agent_settings.go                  paused agents, and the concurrency of an agent
-//	concurrency_limits.go              limits that runs share
-//	crash_loop.go, host_identity.go            keeping runs apart that may crash their hosts
-//	fail_given_back_runs.go                       failing a run that all of its hosts have given back
-//	backlog.go                         figures for metrics and for starting hosts
+//	lease_state.go, deadline_heap.go      the deadlines of one run or lock, and their order
+//	renewals.go                           extending a lease
+//	next_verdict.go, due_verdicts.go      what happens at a deadline
+//	window_pause.go, window_extension.go  when a takeover window does not count, such as while a host for the run is alive
+//	live_hosts.go, live_hosts_lookup.go   which hosts are alive, and which of them could claim a run
+//	claimable_runs.go, ready_runs.go      the runs that claims can get
+//	tenant_queues.go, ready_run_tree.go   their order, by agent and by tenant
+//	tenant_fairness.go                    which tenant was served last
+//	claim_search.go                       the next run for one claim
+//	agent_settings.go                     paused agents, and the concurrency of an agent
+//	slot_deadlocks.go                     the runs that may exceed that concurrency
+//	concurrency_limits.go                 limits that runs share
+//	crash_loop.go, crash_probe.go         keeping runs apart that may crash their hosts, and for how long
+//	host_identity.go                      which host has a run
+//	fail_given_back_runs.go               failing a run that all of its hosts have given back
+//	backlog.go                            figures for metrics and for starting hosts
 package lease
