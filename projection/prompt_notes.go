@@ -7,14 +7,55 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// A prompt is a conversation in the form that is sent to a model. A note is a short text that runlog adds to a prompt, and that
-// neither the user nor the model has written. This file deals with two kinds:
+// A note is a short text that runlog adds to a model's prompt. Many models require that user and assistant alternate, and the
+// notes must keep that order. A shortened prompt can look like this:
 //
-//   - A placeholder reply. Many models require that user and assistant alternate, so [export.Convert] later inserts a
-//     placeholder where a reply is missing. This file only reserves room for it, so that the prompt stays within its size limit.
-//   - An omission note, which tells the model that older messages were left out to meet that limit.
+//	user       [60 older messages of this conversation are left out.]    the omission note
+//	assistant  Understood.
+//	user       What is the weather?
+//	assistant  (a placeholder, because this reply is missing)
+//	user       Hello?
 //
-// The functions work on groups. A [messageGroup] is one message, followed by the results of its tool calls.
+// This file adds the omission note. [export.Convert] inserts the placeholders later, so this file only reserves room for them. A
+// [messageGroup] is one message, followed by the results of its tool calls.
+
+// withOmissionNote inserts the omission note where the messages are missing: after the instructions and the summary, and before
+// the other groups. The note is not a system message, because programs add their own, and many models accept only one. Its role
+// depends on its neighbours, so that user and assistant still alternate.
+func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
+	at := slices.IndexFunc(groups, func(g messageGroup) bool { return !g.staysFirst() })
+	// No message of the conversation has fitted. The client packages recognise that by a system note, and report an error.
+	if at < 0 {
+		return withSystemOmissionNote(groups, omitted)
+	}
+	note := "[" + omissionText(omitted) + "]"
+	switch {
+	case slices.ContainsFunc(groups[:at], messageGroup.isSummary):
+		// The summary is a user message, so the note takes the assistant's turn.
+		return slices.Insert(groups, at, noteGroup(roleAssistant, note))
+	case groups[at].messages[0].role == roleUser:
+		// The user must begin, and the next message is the user's too. So a short reply separates it from the note.
+		return slices.Insert(groups, at, noteGroup(roleUser, note), noteGroup(roleAssistant, "Understood."))
+	}
+	// The kept messages begin with a reply, so the note takes the user's turn before it.
+	return slices.Insert(groups, at, noteGroup(roleUser, note))
+}
+
+// withSystemOmissionNote puts the omission note first, as a system message. It is for output whose roles need not alternate.
+func withSystemOmissionNote(groups []messageGroup, omitted int) []messageGroup {
+	return append([]messageGroup{noteGroup(roleSystem, omissionText(omitted))}, groups...)
+}
+
+func omissionText(omitted int) string {
+	return fmt.Sprintf("%d older messages of this conversation are left out.", omitted)
+}
+
+// noteGroup returns a group with one text message in the given role.
+func noteGroup(from role, text string) messageGroup {
+	note := &message{role: from}
+	note.setText(text)
+	return messageGroup{messages: []*message{note}}
+}
 
 // reserveAlternationNotes reserves room for each placeholder that [export.Options.Alternate] may insert. It adds the size of one
 // placeholder, [export.SilenceChars], to the group that the placeholder would follow.
@@ -54,45 +95,4 @@ func reserveAlternationNotes(groups []messageGroup) {
 			awaitsReply = nil
 		}
 	}
-}
-
-// withOmissionNote inserts the omission note where the messages are missing: after the instructions and the summary, and before
-// the other groups. The note is not a system message, because programs add their own, and many models accept only one. Its role
-// depends on its neighbours, so that user and assistant still alternate.
-func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
-	at := slices.IndexFunc(groups, func(g messageGroup) bool { return !g.staysFirst() })
-	// If no message of the conversation has fitted, the note is a system message after all. The client packages report such a
-	// prompt as an error: see [Packing.ForHost].
-	if at < 0 {
-		return withSystemOmissionNote(groups, omitted)
-	}
-	note := "[" + omissionText(omitted) + "]"
-	switch {
-	case slices.ContainsFunc(groups[:at], messageGroup.isSummary):
-		// The summary is a user message, so the note takes the assistant's turn.
-		return slices.Insert(groups, at, noteGroup(roleAssistant, note))
-	case groups[at].messages[0].role == roleUser:
-		// The user must begin, and the next message is the user's too. So a short reply separates it from the note.
-		return slices.Insert(groups, at, noteGroup(roleUser, note), noteGroup(roleAssistant, "Understood."))
-	}
-	// The kept messages begin with a reply, so the note takes the user's turn before it.
-	return slices.Insert(groups, at, noteGroup(roleUser, note))
-}
-
-// withSystemOmissionNote puts the omission note first, as a system message. An envelope, which is a shortened conversation that
-// is not made for the next call of a model, uses this form. So does the prompt of a run that began before the cluster had
-// LevelLifetimes, because all hosts of a run must get the same prompt: see [Packing.OlderRun].
-func withSystemOmissionNote(groups []messageGroup, omitted int) []messageGroup {
-	return append([]messageGroup{noteGroup(roleSystem, omissionText(omitted))}, groups...)
-}
-
-func omissionText(omitted int) string {
-	return fmt.Sprintf("%d older messages of this conversation are left out.", omitted)
-}
-
-// noteGroup returns a group with one text message in the given role.
-func noteGroup(from role, text string) messageGroup {
-	note := &message{role: from}
-	note.setText(text)
-	return messageGroup{messages: []*message{note}}
 }

@@ -4,16 +4,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/export"
 )
 
 // In a long chat, a model writes a summary of the older messages, and the run stores it as an activity message. The summary names
-// the first message that it does not cover: that position is the cut. This file builds the conversation that later prompts get,
-// in which the summary replaces the messages before the cut.
+// the first message that it does not cover: that position is the cut. This file builds the conversation that later prompts get.
+// With the user messages u1 to u3, their replies a1 to a3, and a cut at u2:
 //
-// Some messages before the cut survive: the instructions (system and developer messages), and the "uncovered" tool calls. A call
-// is uncovered if the summary cannot know its outcome, for example because the result came later.
+//	transcript:  system u1 a1 u2 a2 summary u3 a3
+//	result:      system summary "Understood." u2 a2 u3 a3
+//
+// u2 and a2 are "older": they were written before the summary, but now follow it.
 
 // ShortConversation is a conversation in which the newest summary replaces the messages that it covers. It is valid until its
 // transcript changes.
@@ -63,24 +64,20 @@ func withSummary(short ShortConversation) ShortConversation {
 		return short
 	}
 	all := t.history()
-	// The conversation has three parts: all[:cut] is covered by the summary, all[cut:summaryAt] is older than the summary but
-	// not covered, and all[summaryAt+1:] is newer. If the message at the cut is gone, the cut is at the beginning.
 	summaryAt := slices.Index(all, summaryEntry.msg)
-	cut := max(0, slices.Index(all[:summaryAt], firstAfterCut(t)))
-	// Move the cut past instructions, so that they stay before the summary. The loop stops at the summary at the latest.
-	for all[cut].role == roleSystem || all[cut].role == roleDeveloper {
-		cut++
-	}
-	// rest collects all messages that will follow the summary. It begins with the uncovered calls.
-	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandonedCalls(all[:summaryAt]))
+	cut := findCut(all[:summaryAt], firstAfterCut(t))
+	covered, notCovered, newer := all[:cut], all[cut:summaryAt], all[summaryAt+1:]
+
+	instructions, survivingCalls := t.summary.survivors(covered, t.summary.abandonedCalls(all[:summaryAt]))
 	if short.newerRules {
-		rest, short.LastAnswer = withWholeReplies(all[:cut], rest), lastReplyID(all[:summaryAt])
+		survivingCalls = withWholeReplies(covered, survivingCalls)
+		short.LastAnswer = lastReplyID(all[:summaryAt])
 	}
-	rest = slices.DeleteFunc(append(rest, all[cut:summaryAt]...), short.leavesOut)
-	for _, m := range rest {
+	older := slices.DeleteFunc(append(survivingCalls, notCovered...), short.leavesOut)
+	for _, m := range older {
 		put(&short.Older, decoded(m.id), true) // put creates the map if it is nil
 	}
-	rest = append(rest, all[summaryAt+1:]...)
+	rest := append(older, newer...)
 	view, summary := newTranscript(), t.summary.asMessages(rest)
 	if short.newerRules {
 		summary[0].meta.merge([]byte(`{"` + keepsReasoningMark + `":true}`))
@@ -90,33 +87,6 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	short.Transcript = view
 	return short
-}
-
-func lastReplyID(msgs []*message) (id string) {
-	for _, m := range slices.Backward(msgs) {
-		if m.role == roleAssistant {
-			return decoded(m.id)
-		}
-	}
-	return ""
-}
-
-// keepsReasoningMark is a key in the metadata of the summary. It says that the older replies which follow the summary still have
-// their reasoning, except for signed thinking. Without it, the AI SDK adapter assumes that all their reasoning is gone.
-const keepsReasoningMark = "runlog.keepsReasoning"
-
-// leavesOut is for the older messages that would follow the summary. It reports whether m must be dropped: a previous summary, or
-// reasoning that a provider could reject.
-func (s ShortConversation) leavesOut(m *message) bool {
-	if m.role != roleReasoning {
-		return m.isSummaryActivity()
-	}
-	// The older rules drop all such reasoning, and the newer rules only signed thinking.
-	return !s.newerRules || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
-}
-
-func (m *message) isSummaryActivity() bool {
-	return m.role == roleActivity && keyOf(m.activityType) == summaryType
 }
 
 // firstAfterCut returns the message that the summary names, or nil if it is gone.
@@ -130,90 +100,42 @@ func firstAfterCut(t *transcriptFold) *message {
 	return nil
 }
 
-// abandonedCalls returns the ids of the uncovered tool calls that need not survive. They are older than the previous summary, and
-// have neither a result nor an interrupt. Some frontend tools never get a result, so their calls would otherwise pile up in the
-// prompt. msgs are the messages before the summary's event.
-func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) {
-	var open []string
-	for _, m := range msgs {
-		for _, c := range m.calls {
-			if s.uncovered[keyOf(c.id)] {
-				open = append(open, keyOf(c.id))
-			}
-		}
-		if m.role == roleTool { // it follows the message with its call, also if it came later
-			open = slices.DeleteFunc(open, func(id string) bool { return id == keyOf(m.toolCallID) })
-		}
-		if m.isSummaryActivity() {
-			for _, id := range open {
-				put(&calls, id, true)
-			}
-			open = nil
-		}
+// findCut returns the index of the cut among the messages before the summary. first is the message that the summary names. If it
+// is gone, the cut is at the beginning.
+func findCut(msgs []*message, first *message) int {
+	cut := max(0, slices.Index(msgs, first))
+	// Move the cut past instructions, so that they stay before the summary.
+	for cut < len(msgs) && (msgs[cut].role == roleSystem || msgs[cut].role == roleDeveloper) {
+		cut++
 	}
-	for _, id := range s.interruptCalls {
-		delete(calls, id)
-	}
-	return calls
+	return cut
 }
 
-// survivors returns the messages before the cut that the summary does not replace: the instructions, and the calls whose
-// outcome it cannot know, with their results.
-func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]bool) (instructions, calls []*message) {
-	isUncovered := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandonedCalls[keyOf(c.id)] }
-	stays := false
-	for _, m := range covered {
-		if m.role != roleTool { // results follow the message with their call
-			stays = slices.ContainsFunc(m.calls, isUncovered)
-		}
-		if stays {
-			calls = append(calls, m)
-		} else if m.role == roleSystem || m.role == roleDeveloper {
-			instructions = append(instructions, m)
+func lastReplyID(msgs []*message) (id string) {
+	for _, m := range slices.Backward(msgs) {
+		if m.role == roleAssistant {
+			return decoded(m.id)
 		}
 	}
-	return instructions, calls
+	return ""
 }
 
-// withWholeReplies returns the survivors with the covered messages that providers require beside them: their reasoning, and the other
-// parts of their replies.
-func withWholeReplies(covered, survivors []*message) (kept []*message) {
-	if len(survivors) == 0 {
-		return nil
+// leavesOut reports whether an older message must be dropped: a previous summary, or reasoning that a provider could reject.
+func (s ShortConversation) leavesOut(m *message) bool {
+	if m.role != roleReasoning {
+		return m.isSummaryActivity()
 	}
-	survives, steps := make(map[*message]bool), make(map[string]bool)
-	for _, m := range survivors {
-		survives[m], steps[m.modelStep()] = true, true
-	}
-	delete(steps, "")
-	// A message belongs to the reply of a survivor if it has the same model step. Reasoning without a model step belongs to the
-	// next message that is no activity, so it waits here until that message is kept or dropped.
-	var reasoning []*message
-	stays := false
-	for _, m := range covered {
-		if m.role != roleTool { // results follow the message with their call
-			stays = survives[m] || steps[m.modelStep()]
-		}
-		switch {
-		case stays:
-			kept, reasoning = append(append(kept, reasoning...), m), nil
-		case m.role == roleReasoning && m.modelStep() == "":
-			reasoning = append(reasoning, m)
-		case m.role != roleActivity:
-			reasoning = nil
-		}
-	}
-	return kept
+	// The older rules drop all such reasoning, and the newer rules only signed thinking.
+	return !s.newerRules || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
 }
 
-// modelStep returns a value that identifies the model reply to which m belongs, or "". Only the AI SDK adapter stores it.
-func (m *message) modelStep() string {
-	meta := &m.meta
-	if len(m.calls) > 0 {
-		meta = &m.calls[0].meta
-	}
-	return string(scan.Member(meta.get("ai-sdk"), "step"))
+func (m *message) isSummaryActivity() bool {
+	return m.role == roleActivity && keyOf(m.activityType) == summaryType
 }
+
+// keepsReasoningMark is a key in the metadata of the summary. It says that the older replies which follow the summary still have
+// their reasoning, except for signed thinking. Without it, the AI SDK adapter assumes that all their reasoning is gone.
+const keepsReasoningMark = "runlog.keepsReasoning"
 
 // asMessages returns the summary as a user message. As a system message, it could turn text from the conversation into an
 // instruction. If the following messages, rest, also begin with a user message, it adds a short reply, because some models need

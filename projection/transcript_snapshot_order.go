@@ -6,15 +6,36 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// inSnapshotOrder returns the conversation after a MESSAGES_SNAPSHOT. That is the snapshot's messages in the snapshot's order.
-// Between them are the existing messages that the snapshot does not list, but that stay, such as reasoning. omitted decides
-// which ones stay. ids knows from which run each message comes.
+// A MESSAGES_SNAPSHOT lists the messages of a conversation, and its order counts. But some existing messages stay although it does
+// not list them, such as reasoning. This file finds their positions:
+//
+//	existing:  reasoning reply
+//	snapshot:  user reply
+//	result:    user reasoning reply
 //
 // The published AG-UI client has another rule: it appends the messages that are new to it. That suits a frontend, which has
 // the user's message before the run begins. But a log can first see that message in the snapshot, after the reply.
+
+// inSnapshotOrder returns the conversation after a snapshot. omitted decides which unlisted messages stay. ids knows from which run
+// each message comes.
 func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, ids *uniqueIDs) []*message {
-	var listed []*message
-	positions := make(map[string]int, len(snapshot))
+	listed, positions := c.listedMessages(snapshot)
+	existing := c.list()
+	stays := func(m *message) bool {
+		_, isListed := positions[keyOf(m.id)]
+		return !isListed && omitted.keeps(m)
+	}
+	if !slices.ContainsFunc(existing, stays) {
+		return listed
+	}
+	merge := snapshotMerge{ids: ids, listed: listed, stays: stays}
+	merge.match(existing, positions)
+	return merge.insertUnlisted(existing)
+}
+
+// listedMessages returns the messages that a snapshot puts into the conversation, and their positions by id.
+func (c *conversation) listedMessages(snapshot []*message) (listed []*message, positions map[string]int) {
+	positions = make(map[string]int, len(snapshot))
 	for _, m := range snapshot {
 		key := keyOf(m.id)
 		_, repeated := positions[key]
@@ -32,26 +53,16 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, 
 		positions[key] = len(listed)
 		listed = append(listed, m)
 	}
-	existing := c.list()
-	stays := func(m *message) bool {
-		_, isListed := positions[keyOf(m.id)]
-		return !isListed && omitted.keeps(m)
-	}
-	if !slices.ContainsFunc(existing, stays) {
-		return listed
-	}
-	merge := snapshotMerge{ids: ids, listed: listed, stays: stays}
-	merge.match(existing, positions)
-	return merge.insertUnlisted(existing)
+	return listed, positions
 }
 
-// snapshotMerge puts the unlisted messages that stay, such as reasoning, between the messages of a snapshot.
+// snapshotMerge puts the unlisted messages that stay between the messages of a snapshot.
 type snapshotMerge struct {
 	ids    *uniqueIDs
 	listed []*message          // the messages of the snapshot
 	stays  func(*message) bool // whether an existing message stays although it is not listed
 
-	positions        map[*message]int // of the existing messages that the snapshot has
+	positions        map[*message]int // for each existing message that the snapshot has: its index in listed
 	afterUserMessage []int            // see [snapshotMerge.findUserMessages]
 }
 
@@ -85,12 +96,8 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.findUserMessages(isOld)
 }
 
-// findUserMessages fills s.afterUserMessage. The log can have the start of a reply before a snapshot brings the user message to
-// which it replies. This table says where that start must go instead of position i. isOld says which messages of the snapshot the
-// conversation has already.
-//
-// If a sequence of new messages begins at position i and has a user message, afterUserMessage[i] is the position after its last
-// user message. Otherwise it is i. For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4].
+// findUserMessages fills s.afterUserMessage, which moves a position past the user messages that the snapshot newly brings there.
+// For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4]. isOld says which listed messages existed before.
 func (s *snapshotMerge) findUserMessages(isOld []bool) {
 	s.afterUserMessage = make([]int, len(s.listed)+1)
 	s.afterUserMessage[len(s.listed)] = len(s.listed)
@@ -103,32 +110,30 @@ func (s *snapshotMerge) findUserMessages(isOld []bool) {
 	}
 }
 
-// insertUnlisted returns the listed messages together with the unlisted ones that stay. An unlisted message keeps its position
-// relative to its two neighbours in the existing conversation: see [snapshotMerge.positionBetween]. previous is the nearest
-// earlier message that the snapshot has. next is the nearest later one, apart from the unlisted ones that stay.
+// insertUnlisted returns the listed messages together with the unlisted ones that stay. Each of these keeps its position relative
+// to its neighbours in the existing conversation.
 func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
 	before := make([][]*message, len(s.listed)+1) // the unlisted messages before each position
-	var previous, next *message                   // the neighbours
-	var unlisted []*message                       // between the two
-	insert := func() {
+	var previous *message                         // the last message so far that the snapshot has
+	var unlisted []*message                       // those that wait for their next neighbour
+	insertBefore := func(next *message) {
 		for _, m := range unlisted {
 			at := s.positionBetween(previous, m, next)
 			before[at] = append(before[at], m)
 		}
 		unlisted = unlisted[:0]
 	}
-	for _, next = range existing {
-		if s.stays(next) {
-			unlisted = append(unlisted, next)
+	for _, m := range existing {
+		if s.stays(m) {
+			unlisted = append(unlisted, m)
 			continue
 		}
-		insert()
-		if _, found := s.positions[next]; found {
-			previous = next
+		insertBefore(m)
+		if _, found := s.positions[m]; found {
+			previous = m
 		}
 	}
-	next = nil
-	insert()
+	insertBefore(nil)
 
 	all := make([]*message, 0, len(s.listed)+len(existing))
 	for at, m := range s.listed {
@@ -149,7 +154,8 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 		at = s.positions[previous] + 1
 	}
 	// If m began the current run, the snapshot can bring the user message to which it replies. m must come after that message.
-	if beginsRun := previous == nil || s.runOf(previous) < s.runOf(m); beginsRun && s.runOf(m) == s.ids.run {
+	beginsRun := previous == nil || s.runOf(previous) < s.runOf(m)
+	if beginsRun && s.runOf(m) == s.ids.run {
 		return s.afterUserMessage[at]
 	}
 	return at

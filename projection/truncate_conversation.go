@@ -2,40 +2,40 @@ package projection
 
 import "slices"
 
-// A conversation can be too long for a model's prompt, or for the input of a new run (an envelope). This file truncates it. It keeps or
-// omits whole groups: a [messageGroup] is one message, followed by the results of its tool calls. These groups get room, in this order:
+// This file truncates a conversation that is too long for a model's prompt, or for the input of a new run. It keeps or omits whole
+// groups: a [messageGroup] is one message, followed by the results of its tool calls. For example:
+//
+//	system, user, reply, user, call+result, call+result, call+result
+//	kept    -     -      kept  -            cut texts    kept
+//
+// The groups get room, which is a number of characters, in this order:
 //
 //  1. The instructions at the start, up to half of the room. This applies only to a model provider's format.
 //  2. The newest user message.
 //  3. As many of the newest groups as fit. The oldest of them can have cut texts.
 //
-// "Room" is a number of characters. An [envelopeWriter] measures a group in the format of the output. It is also a
-// [providerMeasure] if that is a model provider's format. A [Packing] has the limit and the options.
+// The [envelopeWriter] w measures a group in the format of the output. For a provider's format, it is also a [providerMeasure].
 
 // maxNoteChars is enough room for the note that older messages are left out, in a provider's format.
 const maxNoteChars = 600
 
-// fit returns the groups to keep. It reserves a part of the limit for the text that runlog adds. The first try reserves
-// explanationChars, which is enough for any format. If a prompt then loses its newest message, the second try reserves only
-// maxNoteChars. If that fails, too, fit keeps nothing, because a model would repeat a tool call that it does not see.
+// fit returns the groups to keep. It reserves a part of the limit for the text that runlog adds: first explanationChars, which is
+// enough for any format, and less only if the newest message needs the room.
 func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
-	kept := p.fitInto(w, groups, p.MaxChars-explanationChars)
-	if !p.lacksRequiredMessage(w, kept, groups) {
-		return kept
-	}
-	kept = p.fitInto(w, groups, p.MaxChars-maxNoteChars) // a smaller reserve
-	if !p.lacksRequiredMessage(w, kept, groups) {
-		return kept
+	for _, reserved := range [...]int{explanationChars, maxNoteChars} {
+		kept := p.fitInto(w, groups, p.MaxChars-reserved)
+		if !p.requiresNewestMessage(w) || newestID(kept) == newestID(groups) {
+			return kept
+		}
 	}
 	return nil
 }
 
-// lacksRequiredMessage reports whether kept lacks a newest message that is required. That message is required if a host sends the
-// result to a provider as it is ([Packing.ForHost]). The exception is a run from before this rule ([Packing.OlderRun]): its steps
-// depend on its prompt, so the prompt must stay as it was.
-func (p Packing) lacksRequiredMessage(w envelopeWriter, kept, all []messageGroup) bool {
+// requiresNewestMessage reports whether it is better to keep nothing than to lose the newest message. That is so if a host sends the
+// result to a model, which would repeat a tool call that it does not see. An OlderRun began before this rule, and keeps its prompt.
+func (p Packing) requiresNewestMessage(w envelopeWriter) bool {
 	_, isProvider := w.(providerMeasure)
-	return isProvider && p.ForHost && !p.OlderRun && newestID(kept) != newestID(all)
+	return isProvider && p.ForHost && !p.OlderRun
 }
 
 // fitInto returns the groups to keep in room characters.
@@ -51,10 +51,9 @@ func (p Packing) fitInto(w envelopeWriter, groups []messageGroup, room int) []me
 	currentTurn := sinceUserMessage(conversation)
 	room = roomBesidePinned(w, currentTurn, room)
 	kept := newestThatFit(w, conversation, room)
-	// If kept does not reach back beyond the current turn, the user message that begins the turn is missing, or is the oldest
-	// kept group and may be cut. fitTurn then gives that message room first. An OlderRun is from before this rule, too.
+	// If kept does not reach back beyond the current turn, its user message is missing, or is the oldest kept group and may be cut.
 	mayLackUserMessage := len(currentTurn) > 1 && len(kept) <= len(currentTurn)
-	if mayLackUserMessage && !p.OlderRun {
+	if mayLackUserMessage && !p.OlderRun { // an OlderRun began before rule 2
 		kept = fitTurn(w, currentTurn, room)
 	}
 	return slices.Concat(instructions, kept)

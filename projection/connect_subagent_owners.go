@@ -1,0 +1,169 @@
+package projection
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// For AG-UI's client, each message and call has an owner: the run's own agent, or the subagent that its first event names in
+// subagentRunId. If subagent A starts the message m1, and more text for m1 names subagent B, the client stops. This file tracks the
+// owners as the client does, and corrects such events. To correct the event f, a method calls f.parse with the changed JSON.
+
+// ownership is the part of a [clientState] that knows the owners.
+type ownership struct {
+	owners map[uint64]uint64 // by the hashed id of a message or call: the hash of its owner's subagentRunId, or ownAgent
+	agents map[uint64]string // subagentRunIds by their hash
+	// Suppose that the first chunk of a stream names subagent A, but its message or call belongs to B. The chunk is corrected.
+	// Later chunks that name A can come without an id, and would not find the stream. So reassigned["A"] has the stream's id
+	// field, such as "messageId":"m1", which is added to these chunks.
+	reassigned map[string]string
+}
+
+// ownAgent stands for the run's own agent, whose events have no subagentRunId.
+const ownAgent = 0
+
+// ownerKind is a kind of id that has an owner. An id is unique within its kind.
+type ownerKind uint64
+
+const (
+	ownsMessage ownerKind = iota + 1
+	ownsCall
+	ownsReasoning
+	ownsActivity
+)
+
+// key returns the key of an id in [ownership.owners].
+func (k ownerKind) key(id []byte) uint64 { return xxhash.Sum64(id) + uint64(k) }
+
+// recordOwner records the owner of an event's message or call. If the event names another agent than the owner, recordOwner
+// corrects the event.
+func (v *clientState) recordOwner(f *eventFields) {
+	switch f.typ {
+	case event.TypeTextMessageStart, event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeTextMessageChunk:
+		v.checkOwner(f, ownsMessage, fMessageID)
+	case event.TypeReasoningStart, event.TypeReasoningEnd, event.TypeReasoningMessageStart, event.TypeReasoningMessageContent,
+		event.TypeReasoningMessageEnd, event.TypeReasoningMessageChunk:
+		v.checkOwner(f, ownsReasoning, fMessageID)
+	case event.TypeToolCallStart, event.TypeToolCallChunk:
+		v.recordCallOwner(f)
+	case event.TypeToolCallArgs, event.TypeToolCallEnd:
+		v.checkOwner(f, ownsCall, fToolCallID)
+	case event.TypeToolCallResult:
+		v.owners[ownsMessage.key(f.key(fMessageID))] = v.agentHash(f.get(fSubagent))
+	case event.TypeActivitySnapshot:
+		id := ownsActivity.key(f.key(fMessageID))
+		// With replace: false, an existing activity keeps its owner.
+		if _, known := v.owners[id]; !known || string(f.get(fReplace)) != "false" {
+			v.owners[id] = v.agentHash(f.get(fSubagent))
+		}
+	case event.TypeActivityDelta:
+		v.checkOwner(f, ownsActivity, fMessageID)
+	case event.TypeReasoningEncryptedValue:
+		// The field entityId names a call, or else a message, which can be a reasoning message.
+		kind := ownsCall
+		if string(f.key(fSubtype)) != "tool-call" {
+			kind = ownsMessage
+			if _, known := v.owners[kind.key(f.key(fEntityID))]; !known {
+				kind = ownsReasoning
+			}
+		}
+		if _, known := v.owners[kind.key(f.key(fEntityID))]; known {
+			v.checkOwner(f, kind, fEntityID)
+		}
+	}
+}
+
+// checkOwner makes the event's agent the owner of a new id. For a known id, it corrects an event that names another agent.
+func (v *clientState) checkOwner(f *eventFields, kind ownerKind, id field) {
+	key := kind.key(f.key(id))
+	owner, known := v.owners[key]
+	switch {
+	case !known:
+		v.owners[key] = v.agentHash(f.get(fSubagent))
+	case f.has(fSubagent) && v.agentHash(f.get(fSubagent)) != owner:
+		v.setAgent(f, owner)
+	}
+}
+
+// setAgent corrects an event that names another agent than the owner of its message or call. Usually it only removes the
+// subagentRunId, because the event then still belongs to the same message. But such an event would end an open chunk stream
+// of the run's own agent. In that case, it gets the id of the owner.
+func (v *clientState) setAgent(f *eventFields, owner uint64) {
+	raw := withoutFields(f.raw, "subagentRunId")
+	if owner != ownAgent && v.chunks.ofAgent(absentKey) != nil { // absentKey is the run's own agent, too
+		raw = append(appendField(raw[:len(raw)-1], "subagentRunId", v.agents[owner]), '}')
+	}
+	f.parse(raw)
+}
+
+// recordCallOwner records the owner of a new call: the agent to which the call's message belongs.
+func (v *clientState) recordCallOwner(f *eventFields) {
+	parentOwner, parentIsKnown := v.owners[ownsMessage.key(f.key(fParentMessageID))]
+	parentIsKnown = parentIsKnown && f.has(fParentMessageID)
+	key := ownsCall.key(f.key(fToolCallID))
+	callOwner, callIsKnown := v.owners[key]
+
+	named := v.agentHash(f.get(fSubagent))
+	contradictsOwner := parentIsKnown && named != parentOwner || callIsKnown && named != callOwner
+	if named != ownAgent && contradictsOwner {
+		f.parse(withoutFields(f.raw, "subagentRunId"))
+	}
+	switch {
+	// A call that starts again names a message of another agent.
+	case callIsKnown && parentIsKnown && callOwner != parentOwner:
+		f.parse(withoutFields(f.raw, "parentMessageId"))
+	case !callIsKnown && parentIsKnown:
+		v.owners[key] = parentOwner
+	case !callIsKnown:
+		v.owners[key] = v.agentHash(f.get(fSubagent))
+	}
+}
+
+// recordListOwners records the owners of the messages in a list. The messages of a snapshot replace older owners.
+func (v *clientState) recordListOwners(list []byte, replace bool) {
+	set := func(key, owner uint64) {
+		if _, known := v.owners[key]; !known || replace {
+			v.owners[key] = owner
+		}
+	}
+	it := scan.Elements(list)
+	for m, ok := it.Next(); ok; m, ok = it.Next() {
+		kind := ownsMessage
+		switch string(keyBytes(scan.Member(m, "role"))) {
+		case "reasoning":
+			kind = ownsReasoning
+		case "activity":
+			kind = ownsActivity
+		}
+		owner := v.agentHash(scan.Member(m, "subagentRunId"))
+		set(kind.key(keyBytes(scan.Member(m, "id"))), owner)
+		calls := scan.Elements(scan.Member(m, "toolCalls"))
+		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
+			set(ownsCall.key(keyBytes(scan.Member(c, "id"))), owner)
+		}
+	}
+}
+
+// agentHash records a subagentRunId in v.agents, and returns its hash. For nil, it returns ownAgent.
+func (v *clientState) agentHash(subagent []byte) uint64 {
+	if subagent == nil {
+		return ownAgent
+	}
+	h := xxhash.Sum64(keyBytes(subagent)) | 1 // never ownAgent
+	if _, known := v.agents[h]; !known {
+		v.agents[h] = string(subagent)
+	}
+	return h
+}
+
+// hasMessage reports whether the client has the message to which a text belongs.
+func (v *clientState) hasMessage(f *eventFields) bool {
+	kind := ownsMessage
+	if f.typ == event.TypeReasoningMessageContent {
+		kind = ownsReasoning
+	}
+	_, ok := v.owners[kind.key(f.key(fMessageID))]
+	return ok
+}

@@ -1,0 +1,45 @@
+package projection
+
+import "bytes"
+
+// A tool call in a prompt can get its result after the prompt's end, for example when a person has approved it. This file puts such
+// results from a later transcript into the prompt.
+
+// withLaterResults replaces each tool result that differs between before and later. Both maps come from [resultsOf]. If a result
+// has changed and the conversation ends with a reply, it appends a user message that says so, because providers reject a prompt
+// that ends with a reply.
+func withLaterResults(groups []messageGroup, before, later map[string]*message) []messageGroup {
+	changed, endsWithReply := false, false
+	for _, g := range groups {
+		for i, m := range g.messages {
+			// The result of a tool that the provider runs itself (providerTool), such as a web search, is part of the reply.
+			if m.role != roleActivity && !m.meta.isTrue("providerTool") {
+				endsWithReply = m.role == roleAssistant
+			}
+			if m.role != roleTool {
+				continue
+			}
+			key := keyOf(m.toolCallID)
+			if newer := later[key]; newer != nil && (!bytes.Equal(newer.text, before[key].text) || newer.errorText != before[key].errorText) {
+				g.messages[i], changed = newer, true
+			}
+		}
+	}
+	if changed && endsWithReply {
+		return append(groups, noteGroup(roleUser, "[An earlier tool call has now got its result.]"))
+	}
+	return groups
+}
+
+// resultsOf returns the tool results in groups, by the id of their tool call.
+func resultsOf(groups []messageGroup) map[string]*message {
+	results := make(map[string]*message)
+	for _, g := range groups {
+		for _, m := range g.messages {
+			if m.role == roleTool {
+				results[keyOf(m.toolCallID)] = m
+			}
+		}
+	}
+	return results
+}

@@ -1,0 +1,41 @@
+package projection
+
+// splitIntoTurns divides the conversation into the parts that a summary covers or keeps as a whole. A part begins with a user
+// message. For example, with the user messages u1 to u4, of which the last two came in one input:
+//
+//	[previous summary, u1, reply] [u2, call, result, reply] [u3, u4]
+//
+// The first part has the previous summary and one whole turn, so each summary makes progress.
+func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
+	msgs := s.Transcript.(*transcriptFold).history()
+	starts := turnStarts(msgs)
+	for len(starts) > 1 { // the last user messages stay together if they are neighbours of one run
+		previous, last := starts[len(starts)-2], starts[len(starts)-1]
+		if previous+1 != last || s.fullTranscript.runOf(msgs[previous]) != s.fullTranscript.runOf(msgs[last]) {
+			break
+		}
+		starts = starts[:len(starts)-1]
+	}
+	if len(starts) > 0 {
+		starts = starts[1:] // the first part begins at 0 instead
+	}
+	from := 0
+	for _, start := range starts {
+		parts = append(parts, msgs[from:start])
+		from = start
+	}
+	return append(parts, msgs[from:])
+}
+
+// turnStarts returns the indexes of the user messages at which a part can begin. A summary names its end by a message's id, so such a
+// message needs an id that no earlier message has.
+func turnStarts(msgs []*message) (starts []int) {
+	unusableIDs := map[string]bool{absentID: true}
+	for i, m := range msgs {
+		if m.role == roleUser && !m.isSummary && m.subagent == "" && !unusableIDs[keyOf(m.id)] {
+			starts = append(starts, i)
+		}
+		unusableIDs[keyOf(m.id)] = true
+	}
+	return starts
+}

@@ -1,0 +1,115 @@
+package projection
+
+import (
+	"bytes"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// This file puts unique ids into the events that start a tool call, give it its result, or wait for it (see unique_ids_events.go).
+//
+// A call's "owner" is the message that holds it. With "parentMessageId":"m1", that is m1. Without a parent, a message is created only
+// for the call, with the call's id, and has the flag ofCall.
+
+// callStart replaces the ids of a call and of its parent message, in an event that starts or continues the call.
+func (r *idRewriter) callStart(f *eventFields) {
+	if !f.has(fToolCallID) {
+		return
+	}
+	id, parent := string(f.key(fToolCallID)), ""
+	if f.has(fParentMessageID) {
+		parent = string(f.key(fParentMessageID))
+	}
+	c := r.startedCall(f, id)
+	if r.restoreCall(c.uniqueID) {
+		// The call had been withdrawn from the conversation, and starts again. Its owner is chosen anew, unless the message that was
+		// created for it comes back with it.
+		m := r.messages[id]
+		ownerComesBack := parent == "" && m != nil && m.ofCall && m.uniqueID == c.owner
+		if !ownerComesBack {
+			c.owner = ""
+		}
+	}
+	if c.owner == "" {
+		c.owner = r.owner(parent, id, c.uniqueID)
+	}
+	r.set(f.get(fToolCallID), c.uniqueID)
+	switch {
+	// The event has a parentMessageId, which must name the owner. An empty one can stay if the owner has the call's id.
+	case parent != "" || f.has(fParentMessageID) && c.owner != c.uniqueID:
+		r.set(f.get(fParentMessageID), c.owner)
+	// The event has no parent, so AG-UI's client would take the call's id for the owner's. But another message has that id.
+	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID):
+		at := bytes.LastIndexByte(f.raw, '}') // at the end, so that it overrides a "parentMessageId":null
+		r.edits = append(r.edits, edit{at, at, `,"parentMessageId":` + quote(c.owner)})
+	}
+}
+
+// startedCall returns the call that an event continues, or adds a new one. An id can begin another call only when its last call has
+// a result.
+func (r *idRewriter) startedCall(f *eventFields, id string) *callUse {
+	c := r.waiting(id)
+	if c == nil && f.typ == event.TypeToolCallChunk && !f.has(fToolCallName) {
+		c = r.calls[id] // it continues a stream, although the call already has its result
+	}
+	// A later MESSAGES_SNAPSHOT must tell this run's calls from earlier ones with the same id. So r.turn records what the run does.
+	if c == nil {
+		c = r.addCall(id)
+		put(&r.turn.streamed, id, r.turn.streamed[id]+1) // it has begun one more call with this id
+	} else if r.turn.streamed[id] == 0 {
+		put(&r.turn.continued, id, 1) // it continues a call that it has not begun
+	}
+	return c
+}
+
+// result replaces the ids of a TOOL_CALL_RESULT, and records that its call has a result.
+func (r *idRewriter) result(f *eventFields) {
+	if !f.has(fToolCallID) {
+		return
+	}
+	uniqueCallID := r.callOfResult(string(f.key(fToolCallID)))
+	r.recordResult(uniqueCallID)
+	r.set(f.get(fToolCallID), uniqueCallID)
+	if f.has(fMessageID) {
+		// The result is a message of its own. uniqueIDs.result allocates its id, unless it corrects an earlier result of the call.
+		r.set(f.get(fMessageID), r.uniqueIDs.result(string(f.key(fMessageID)), uniqueCallID))
+	}
+}
+
+// outcome replaces the ids of the calls for which a RUN_FINISHED waits.
+func (r *idRewriter) outcome(f *eventFields) {
+	outcome := f.get(fOutcome)
+	if len(r.reused) == 0 || !scan.IsObject(outcome) {
+		return
+	}
+	pending := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
+	for v, ok := pending.Next(); ok; v, ok = pending.Next() {
+		if scan.IsString(v) {
+			r.set(v, r.uniqueIDs.call(string(keyBytes(v))))
+		}
+	}
+	interrupts := scan.Elements(scan.Member(outcome, "interrupts"))
+	for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
+		r.interrupt(v)
+	}
+}
+
+// interrupt replaces the id of the call that an interrupt is about. A client that joins later must get the same id, so it is also
+// recorded under the interrupt's id.
+func (r *idRewriter) interrupt(raw []byte) {
+	callID, id := scan.Member(raw, "toolCallId"), scan.Member(raw, "id")
+	if !scan.IsString(callID) {
+		return
+	}
+	uniqueCallID := r.uniqueIDs.call(string(keyBytes(callID)))
+	r.set(callID, uniqueCallID)
+	if !scan.IsString(id) {
+		return
+	}
+	if uniqueCallID != string(keyBytes(callID)) {
+		put(&r.interruptCalls, string(keyBytes(id)), uniqueCallID)
+	} else {
+		delete(r.interruptCalls, string(keyBytes(id))) // an earlier interrupt can have had the same id
+	}
+}
