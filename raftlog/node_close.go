@@ -3,6 +3,7 @@ package raftlog
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -40,10 +41,51 @@ func (n *Node) shutdown() error {
 	return errors.Join(err, n.state.Close())
 }
 
-// release closes Raft, the network and the files. Open calls it after an error, too, so each part can be missing.
+// waitFor waits for g until ctx ends.
+func waitFor(ctx context.Context, g *sync.WaitGroup) bool {
+	done := make(chan struct{})
+	go func() {
+		g.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// release closes Raft, the network and the files, as far as they are open. Open uses it, too.
 func (n *Node) release() error {
-	n.closePeerCalls()
-	errs := n.closeRaftAndNetwork()
+	var errs []error
+	// First close this node's clients for calls to other nodes, which exist together, and its server for their calls.
+	if n.proposals != nil {
+		n.proposals.Close(ErrClosed)
+		n.requests.Close(ErrClosed)
+	}
+	if n.server != nil {
+		n.server.Close()
+	}
+	n.repairSource.Close() // the copy of the state that a damaged node may be fetching
+	// The network closes while Raft shuts down, because Raft may be reading a snapshot from it.
+	var down raft.Future
+	if n.raft != nil {
+		down = n.raft.Shutdown()
+	}
+	if n.network != nil {
+		errs = append(errs, n.network.Close())
+	}
+	if down != nil {
+		errs = append(errs, down.Error())
+		if n.cfg.OnStopped != nil {
+			n.cfg.OnStopped()
+		}
+	}
+	// matching is the transport's layer that forwards incoming messages to Raft. It must outlast Raft.
+	if n.matching != nil {
+		n.matching.Stop()
+	}
 	// Wait until the trimming of the log no longer uses the stores.
 	if n.log != nil {
 		n.log.Stop()
@@ -55,35 +97,22 @@ func (n *Node) release() error {
 	return errors.Join(errs...)
 }
 
-// closePeerCalls ends the internal RPC in both directions.
-func (n *Node) closePeerCalls() {
-	if n.proposals != nil { // the two clients for calls to other nodes are created together
-		n.proposals.Close(ErrClosed)
-		n.requests.Close(ErrClosed)
-	}
-	if n.server != nil {
-		n.server.Close()
-	}
-	n.repairSource.Close() // the copy of the state that a damaged node may be fetching
+// closeSignals tells the parts of a node that the node closes.
+type closeSignals struct {
+	closing <-chan struct{} // closed when Close begins: no new work starts
+	abort   chan struct{}   // closed when Close stops waiting for open work
 }
 
-// closeRaftAndNetwork closes the network while Raft shuts down, because Raft may be reading a snapshot from it.
-func (n *Node) closeRaftAndNetwork() (errs []error) {
-	var shutdown raft.Future
-	if n.raft != nil {
-		shutdown = n.raft.Shutdown()
+// await waits for a result of Raft, which may not come when Raft shuts down.
+func (s closeSignals) await(ctx context.Context, f raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- f.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-s.abort:
+		return ErrClosed
 	}
-	if n.network != nil {
-		errs = append(errs, n.network.Close())
-	}
-	if shutdown != nil {
-		errs = append(errs, shutdown.Error()) // waits until Raft has stopped
-		if n.cfg.OnStopped != nil {
-			n.cfg.OnStopped()
-		}
-	}
-	if n.matching != nil { // the transport's layer that hands incoming messages to Raft must outlast Raft
-		n.matching.Stop()
-	}
-	return errs
 }
