@@ -51,25 +51,18 @@ func WithRetry[T any](r Retry, fn func(context.Context, *Step) (T, error)) func(
 			return *new(T), errors.New("steps: Attempts and Delay of a retry must not be negative")
 		}
 		// Do gets only a function. So the wrapper stores r in the Step, where the attempt finds it after a failure.
-		s.retryWith(r)
+		s.recordRetry(r, false)
 		result, err := fn(ctx, s)
-		s.recordRetryResult(r, err)
+		s.recordRetry(r, err == nil) // again, so that the outermost wrapper wins
 		return result, err
 	}
 }
 
-// retryWith records the options of [WithRetry] before the wrapped function runs.
-func (s *Step) retryWith(r Retry) {
+// recordRetry records the options of [WithRetry], and whether its function has succeeded.
+func (s *Step) recordRetry(r Retry, succeeded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.retry, s.retrySucceeded = r, false
-}
-
-// recordRetryResult records the options again after the wrapped function has returned err. So the outermost wrapper wins.
-func (s *Step) recordRetryResult(r Retry, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.retry, s.retrySucceeded = r, err == nil
+	s.retry, s.retrySucceeded = r, succeeded
 }
 
 // retryAfterTimeout returns how the step tries again after this attempt has timed out.

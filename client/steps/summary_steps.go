@@ -107,7 +107,6 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 	return &storedSummary{s.x.handle.Run().RunID, id}, nil
 }
 
-// read returns the conversation in which the newest summary replaces the messages that it covers. If withLimits is true, the
 // read returns the conversation in which the newest summary replaces the messages that it covers. With askIfDue, the node also
 // says whether a further summary is due.
 func (s *summaries) read(askIfDue bool) (branch client.SummarizedBranch, err error) {

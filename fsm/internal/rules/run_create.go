@@ -50,7 +50,7 @@ func acquireExistingRun(tx *transaction, r *stored.Run, c *event.CreateRun) (eve
 	r = tx.changes.Runs[r.SID] // the copy that has the lease
 	r.TakeoverMs = c.TakeoverMs
 	runChanged(tx, r)
-	tx.reportLease(r, leaseTimeRestarts)
+	tx.reportLease(r, withRenewal)
 	result.Run = r.View()
 	return result, nil
 }
@@ -122,7 +122,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 			return event.Result{}, err
 		}
 	}
-	leaseChanged(tx, r, leaseTimeRestarts)
+	leaseChanged(tx, r, withRenewal)
 
 	isForClaims := c.Waits()
 	if isForClaims && checkReady(tx, r, r.Agent()) == nil && !paused(tx, r) {

@@ -11,8 +11,8 @@ import (
 // The rules with which a user deletes a run or a thread. The ids of deleted runs stay used. The flusher removes their keys
 // later, and until then nothing refers to these keys.
 
-// purgedByRetention is false in this file: the deletions here are a user's, and do not follow from a retention time.
-const purgedByRetention = false
+// deletedByUser is the argument "purged" for these deletions. It is true only when a retention time is over.
+const deletedByUser = false
 
 // deleteRun deletes an ended run, unless an open run still needs it.
 func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
@@ -39,7 +39,7 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	}
 	// The run's records can be the only proof that an approved tool has run. So the interrupts with those approvals are cancelled
 	// before the run goes.
-	return cancelInterruptsAndDropRun(tx, r, purgedByRetention)
+	return cancelInterruptsAndDropRun(tx, r, deletedByUser)
 }
 
 // deleteThread deletes all runs of a thread, the oldest first, unless one is open.
@@ -58,7 +58,7 @@ func deleteThread(tx *transaction, c *event.DeleteThread) (event.Result, error) 
 	for _, sid := range slices.Backward(runs) {
 		r, err := tx.state.RunOf(sid)
 		if err == nil {
-			err = dropRun(tx, r, purgedByRetention)
+			err = dropRun(tx, r, deletedByUser)
 		}
 		if err != nil && !errors.Is(err, event.ErrRunDeleted) {
 			return event.Result{}, err

@@ -51,7 +51,7 @@ func leaseRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, isRe
 	}
 	leased.Opened(c) // sets the takeover window, and the framing of a run without events
 	runChanged(tx, leased)
-	tx.reportLease(leased, leaseTimeRestarts)
+	tx.reportLease(leased, withRenewal)
 	result.Run = leased.View()
 	return result, nil
 }
@@ -124,6 +124,6 @@ func addRunStream(tx *transaction, r *stored.Run, c *event.OpenRunStream, gramma
 			return event.Result{}, err
 		}
 	}
-	leaseChanged(tx, r, leaseTimeRestarts)
+	leaseChanged(tx, r, withRenewal)
 	return event.Result{Created: true, Run: r.View()}, nil
 }

@@ -51,9 +51,6 @@ func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 	tx.wake.Changes = true
 }
 
-// leaseTimeRestarts is the argument "renewed" for a change after which the time of the run's lease begins again.
-const leaseTimeRestarts = true
-
 // reportLease notifies the lessor of a change, if the lessor may have to act on the run.
 func (tx *transaction) reportLease(r *stored.Run, renewed bool) {
 	if concernsLessor(r) {
