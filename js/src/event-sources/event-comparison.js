@@ -1,6 +1,7 @@
 // After a takeover, an agent that returns events sends them all again, and the host compares this replay with the log.
 // Some fields may differ, such as timestamps, or a default that only one side spells out. This file decides whether a
 // replayed event equals a stored event. The server has the same table, in event/alignment/event_comparison.go.
+// It also makes the error for a difference.
 import { RunlogError } from "../errors.js";
 import { canonicalJson } from "../json.js";
 
@@ -28,7 +29,8 @@ const metadata = { metadata: equal };
 const success = { absent: { type: "success" } };
 
 /**
- * The fields that must be equal, by type. Others, such as `timestamp`, are ignored.
+ * The fields that must be equal, by type. Others, such as `timestamp`, are ignored. The deltas of texts and of
+ * arguments are not in the table, because a replay may divide them differently.
  * @type {Record<string, Record<string, Field>>}
  */
 const compared = {

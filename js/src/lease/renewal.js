@@ -136,12 +136,13 @@ export class LeaseRenewer {
    * @param {number} sentAt the time of the request
    */
   #applyResult(heldRun, { runId, ok, code, cancelRequested }, sentAt) {
+    // `confirm` notes when the lease was last known to be valid.
     if (ok) heldRun.confirm?.(sentAt); // an older copy of this package lacks `confirm`
     if (cancelRequested) heldRun.stop(cancelledError(runId));
     // An append in progress (`writes`) may have ended the run. Its response will tell.
     if (code === "run_ended" && heldRun.writes) return;
     if (!ok) heldRun.stop(new RunlogError(code, `this process no longer has run ${runId}: ${code}`));
-    // Nothing works on an idle run, so no other code would forget it after its stop.
+    // An idle run is held, but is neither written nor used as a lock. So no other code would forget it after its stop.
     if (heldRun.signal.aborted && heldRun.use === "idle") this.#keeper.drop(heldRun);
   }
 }

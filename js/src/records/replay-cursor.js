@@ -2,6 +2,9 @@
 //
 // At "call B", the cursor stays until the code has called B. At "result B", it *hands over* B's stored result. Each
 // result gets its own turn of the event loop, so that the code can react to it before the next one.
+//
+// The owner, replay-order.js, sets `isCalled` on a step when the code calls it. It reads `isHandedOver` and
+// `passedResults` to know how far the replay has come.
 import { afterTurn, quickTurns } from "../platform/timers.js";
 /** @import { Entry, Recorded } from "./recorded-order.js" */
 
@@ -110,6 +113,7 @@ export class ReplayCursor {
   /** @param {Recorded} step */
   #scheduleResult(step) {
     this.#isResultScheduled = true;
+    // `callIndex` is the position of the step's call. So this asks whether the result directly follows that call.
     const isOnlyOpenStep = this.#owner.openCalls() === 1 && step.isCalled && step.callIndex === this.#position - 1;
     if (!isOnlyOpenStep || this.#entries.length <= manyEntries) return afterTurn(this.#handOverResult);
     // The only open step cannot race with another one, so a cheaper kind of turn is enough.

@@ -122,7 +122,7 @@ export class Scope {
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
    * @param {Options & Pick<Task, "streams" | "pulled" | "callId" | "recall" | "usageOf" | "onAbandoned">} [options]
    *   `callId`: the step executes this tool call, but stores no TOOL_CALL_RESULT. `recall` is called only on a later
-   *   host
+   *   host. task.js describes the others
    * @returns {Promise<T>}
    */
   step(name, work, options = {}) {
@@ -162,6 +162,7 @@ export class Scope {
       ...options,
     });
     // Keep the outcome of a call that a person has approved, so that another agent loop does not execute it again.
+    // `hasCall` is false if no step of this run has made the tool call.
     const isFromInterruptedRun = !this.#steps.hasCall(callId);
     if (isFromInterruptedRun) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
@@ -188,6 +189,7 @@ export class Scope {
    * @param {string} change
    */
   changed(change) {
+    // If no step may begin here any more, this is a promise that rejects or never settles.
     const refusal = this.#steps.refusal(this);
     if (refusal) return refusal;
     this.#changes ??= new CodeChanges(this.#steps, this);

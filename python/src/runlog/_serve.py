@@ -50,6 +50,7 @@ class Serving:
         If its task is cancelled, it releases the runs.
         """
         will_claim = not self._leases.stopping.done()
+        # A drain or a close waits for the outer block. `all_dropped` waits for the inner one, which can get leases.
         with self._leases.delay_shutdown():
             try:
                 with self._leases.expect_runs():
@@ -125,6 +126,7 @@ class Serving:
         held_run.slots = self._slots
         stays_without_work = self._idle == math.inf
         is_serverless = self._leases.is_invocation
+        # While it has a free slot, a lasting host can keep a run that only waits.
         held_run.has_lasting_host = stays_without_work and not is_serverless
         # A run that only waits for its children may stay on its host for a while. That would delay the host's idle end.
         if held_run.claim and stays_without_work:
@@ -171,6 +173,7 @@ class Serving:
             claiming.cancel()  # the HTTP client can miss a cancel while it connects
         with contextlib.suppress(asyncio.TimeoutError):
             requested_at = time.monotonic()
+            # `last_requests` limits the time of a request.
             for run in await self._leases.last_requests.send(self._claims.end_pending()):
                 self._release_unstarted(self._leases.adopt(run, requested_at, claimed=True))
 

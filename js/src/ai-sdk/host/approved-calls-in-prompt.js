@@ -6,6 +6,9 @@
 //
 // "i1" is the id of the interrupt that has requested the approval. The SDK executes the call only if the response is in
 // the last message.
+//
+// An `ApprovedCall` has the call's `id` in the conversation, its `name`, its `arguments` as the approver saw them, and
+// that `interrupt`.
 import { canonicalJson, tryParseJson } from "../../json.js";
 import { encode } from "../../value-codec.js";
 import { markOf } from "../messages/event-metadata.js";

@@ -4,7 +4,7 @@
 //
 // Most of the preparation concerns approvals. For example, run 1 has ended with a request to approve
 // `pay({ euros: 5 })`, and this run has got the approval. The SDK must find that call in its messages, and execute it
-// before the model runs.
+// before the model runs. `runSteps.approved` tracks these calls, and fails the run if one is changed or skipped.
 //
 // `scope.changed(name)` guards a change of behaviour. It gives false in a run that an older version of this package has
 // taken past that point.
@@ -67,6 +67,7 @@ export async function invoke(run, agent, given = {}) {
     // `forModel` removes the system messages that a frontend has sent.
     for (const name of messageOptionsIn(options)) options[name] = forModel(options[name], allowUntrustedInstructions);
     const approvedCalls = await approvedCallsOf(run, readHistory);
+    // This also fails the run if messages from the program change an approved call.
     const unexecutedCalls = dueCalls(runSteps, loop, approvedCalls, options);
 
     // Without messages from the program, the prompt is the history of the run.
@@ -80,6 +81,7 @@ export async function invoke(run, agent, given = {}) {
       // would close that call, so `isIdle` keeps the loop from calling the model.
       const newestCallStillWaits = onlyClosesOlder(conversation, run.runId, await runSteps.decisions());
       loop.isIdle = newestCallStillWaits && (await loop.scope.changed("runlog.idle"));
+      // Store a denial as the result of each denied call.
       for (const toolCallId of deniedIds) loop.deny(toolCallId);
       // A new call must not reuse the id of a call without a result, or it would replace that call in the transcript.
       loop.takenIds = new Set(openIds());
@@ -99,14 +101,17 @@ export async function invoke(run, agent, given = {}) {
     // Start the SDK, with the approvers' edits applied, and with each model call and tool call as a step.
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
     const edits = new EditedCalls(runSteps.approved, readHistory, flagOf("allowUntrustedEdits", allowUntrustedEdits));
+    // For each edited call, the events that write its new input to the log.
     loop.edits = edits.events;
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
+      // From here on, the run fails if it ends without a result for a call that the SDK must execute.
       expectCalls(runSteps.approved, unexecutedCalls, settings);
       const edited = await edits.apply(settings, approvedCalls, unexecutedCalls);
+      // `attachmentReplacer` puts a note in the place of each attachment that a model has rejected.
       return withSteps(loop, steering, edited, noRepeat, attachmentReplacer(runSteps, readHistory, steering));
     });
 
-    // Read its stream to the end. `steps.run` stores an error, so that a new host fails at the same point.
+    // Read its stream to the end. `loop.steps.run` stores an error, so that a new host fails at the same point.
     await loop.steps.run(() => loop.follow(result.fullStream));
     storeOutputIfReturned(result, loop, agent, options);
     return result;

@@ -48,6 +48,8 @@ export async function chatResponse(log, posted, options = {}) {
   } = checkOptions("chatResponse", options);
   checkName("answerId", answerId);
   const hide = createFilter({ sendReasoning, sendSources, onError, redactToolErrors });
+  // `trusted` keeps posted system messages, and allows decisions that need `write`. The other two say what the earlier
+  // posted messages are: rows of the app's database, or the list that the frontend shows.
   const flags = {
     trusted: flagOf("trusted", trusted),
     fromTable: flagOf("fromTable", fromTable),

@@ -1,4 +1,7 @@
-"""Reads the history of a branch: the messages and the interrupts of a run, and of the runs that it follows."""
+"""Reads the history of a branch: the messages and the interrupts of a run, and of the runs that it follows.
+
+It also reads a branch's shared state, a single tool call, and the first messages of a thread.
+"""
 
 from typing import Any
 

@@ -51,8 +51,9 @@ class ChangeTracker:
         self._running: dict[Attempt, list[Node]] = {}
         self._restored: dict[str, JsonObject] = {}  # the field `context` of each restored record, by step name
         self.persists_across_runs = False
-        """Whether later runs of the branch begin with the changes."""
+        """Whether later runs of the branch begin with the changes. The option `start_with_last_context` sets it."""
         self.has_changed = False
+        """Whether a tool's change was recorded or restored. It is then too late for `start_with_last_context`."""
 
     @contextmanager
     def watching(self, attempt: Attempt, tool: str) -> Iterator[None]:

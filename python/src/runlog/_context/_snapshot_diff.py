@@ -3,6 +3,9 @@
 This is how a new host restores what a skipped tool has written into its context object. The "writer" is the host that
 computes the diff, and the "reader" applies it. A "part" is an item, a dict entry, a set member or an attribute.
 
+A snapshot is a graph of `Node`s, each with a `value` and its `parts`. The `Key` of a part is a kind and a name, such as
+`("item", 0)` in a sequence or `("key", "n")` in a dict. A `Path` is a sequence of keys.
+
 A change says what a part is now, and not what was done to it. So applying it twice does no harm.
 """
 

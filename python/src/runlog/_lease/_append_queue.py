@@ -42,7 +42,7 @@ class QueuedAppend:
     includes_next: bool = False
     """Whether its request also has the next append."""
     batched_at: float = 0.0
-    """When it was sent in a batch, which is one request with the appends of several runs. Otherwise 0."""
+    """When the sender put it into a batch, which is one request with the appends of several runs. Otherwise 0."""
     last_delta_index: dict[str, int] = field(default_factory=dict)
     """For each source of text, such as a step: the index of its last delta in `events`, if only deltas follow it."""
 

@@ -38,6 +38,7 @@ class DrainHandler(BaseCallbackHandler):
         namespace = node_namespace(details)
         if not namespace or not self._is_tracked(namespace, details["metadata"]):
             return
+        # During a drain, this can try the cut-off. If that succeeds, it ends with an exception, and no node begins.
         await self._execution.wait_until_step_may_begin(lambda: self.cut_off(graph_of(namespace)))
         self._must_finish[namespace] = False
         self._unreturned_nodes[run_id] = namespace

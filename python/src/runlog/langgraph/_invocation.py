@@ -185,6 +185,7 @@ class Invocation:
 
     async def _stop_read_only_replay(self) -> None:
         """A read-only replay, which tests new code against a run's records, must reach the graph but not run it."""
+        # This tells the replay that the agent has reached the graph in the log.
         self._execution.has_unreplayed_graph = False
         await self._execution.stop_if_check_is_done()
 
@@ -192,6 +193,7 @@ class Invocation:
         """Records at which checkpoint this invocation begins, unless an earlier host has done so."""
         invocations = self._store.state.invocations[self._run_id]
         first_checkpoint = invocations.get(self._name, self._store.state.newest_checkpoint(self._thread_id))
+        # `invoke_operation` then has this checkpoint, together with the ids of the messages that the graph gets.
         self._saver.begin_at(first_checkpoint)
         if self._name in invocations:
             return
@@ -205,6 +207,7 @@ class Invocation:
         self, start: _Start, resumed: ReopenedInterrupts | None, invoke_input: Any, context: Any
     ) -> None:
         """Runs the graph until it ends or pauses, and once more if user messages are still waiting at its end."""
+        # `earlier` continues the tool calls of failed runs, or gives their results. `calls` runs tools as steps.
         calls_since_interrupt = resumed.calls().open if resumed else {}
         earlier = EarlierCalls(self._saver, self._live_events, self._contexts, calls_since_interrupt)
         calls = ToolCalls(
@@ -234,6 +237,7 @@ class Invocation:
             self._saver.limit_counters,
             self._saver.write_order,
         )
+        # `StreamEndCheck` retries a model call whose stream ends early. `streaming_handler` makes the models stream.
         # The drain handler comes first, so that the other handlers do not see a graph node that it holds back.
         handlers = [self._drain, HandlerGroup(*others, StreamEndCheck(self._live_events)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
@@ -255,6 +259,7 @@ class Invocation:
 
     async def _finish(self) -> dict[str, Any]:
         """Withdraws the streamed texts that a real reply has made obsolete, and returns the newest state."""
+        # The user's state must not have the counters of LangChain's call limits.
         self._saver.omit_counters()
         if corrections := await self._unsaved_replies.finish():
             # This commit has no operations, because the state stays the same. It only changes what readers see.

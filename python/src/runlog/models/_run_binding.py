@@ -92,7 +92,8 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
     """
     context = context_of_caller() if place is _CALLERS_SCOPE else _context_of(place)
     if run := context.get(run_of_agent):
-        # Record on the run that the program binds its jobs, and in the context to which run or step this job belongs.
+        # `is_bound` keeps calls in other runs from warning that they may belong to this one. `bound_to` tells the job
+        # to which run or step it belongs.
         run._execution.held_run.is_bound = True
         context.run(bound_to.set, run if place is _CALLERS_SCOPE else place)
     elif place is _CALLERS_SCOPE:
@@ -107,7 +108,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _CALLERS_SCOPE, /) -> T:
 
 
 def _context_of(scope: Run[Any] | Step | None) -> Context:
-    """Returns the context of a scope. A caller that is already in that scope keeps the variables that it has set."""
+    """Returns the context of a run or a step. A caller that is already in it keeps the variables that it has set."""
     caller = context_of_caller()
     if scope is None and not caller.get(run_of_agent):
         return caller  # the program has passed `current_step()` outside any run, so there is nothing to bind to

@@ -71,6 +71,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         try:
             run = run_for_model_request() if may_call_model(request) else None
             if run:
+                # The returned request can lack thinking blocks that Anthropic would reject.
                 request, parsed = prepare_request(run, request, await request.aread())
         except RunlogError as error:
             return error_response(request, error)

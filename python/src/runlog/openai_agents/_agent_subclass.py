@@ -24,7 +24,10 @@ def durable_subclass(
     wrap_field: Callable[[str, Any], Any],
     get_tools: Callable[[Agent[Any], RunContextWrapper[Any]], Awaitable[list[Any]]],
 ) -> type[Agent[Any]]:
-    """Returns the class for `copied`, which is a copy of `original`. It has the name of the user's class."""
+    """Returns the class for `copied`, which is a copy of `original`. It has the name of the user's class.
+
+    `wrap_field` returns the durable form of a field's value. `get_tools` returns the tools at the start of each turn.
+    """
     base = type(original)
 
     class Durable(base):  # type: ignore[valid-type, misc]

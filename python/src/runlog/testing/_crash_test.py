@@ -169,6 +169,7 @@ class _CrashTest:
             await self._scheduler.start(new_trials)
             if not self._scheduler.running:
                 break
+            # `endings` returns as soon as some trials have ended.
             for trial, ending in (await self._scheduler.endings()).items():
                 failure_by_trial[trial] = _failure_of(trial, ending, wanted, fixed_keys)
         for failure in failure_by_trial.values():
@@ -178,6 +179,7 @@ class _CrashTest:
 
 
 def _check_status(report: Report, status: _Status | None) -> None:
+    # The agent's own run, or the run that has resumed its last interrupt.
     last = report.last
     if status not in (None, last.status):
         why = "It ends with an interrupt. Pass answer." if last.status == "waiting" else last.error

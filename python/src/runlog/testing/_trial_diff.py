@@ -4,8 +4,8 @@
 form "X is A, but B {there}", where `there` names the reference trial, for example "without a crash".
 
 An *effect* is a side effect that the agent reports to the test, with a name and an idempotency key. `Report.keys` has a
-list for each name, with one key for each time that the effect has happened. A `line` is the position of an effect in
-the user's code, as ` (FILE:LINE)`.
+sorted list for each name, with one key for each time that the effect has happened. A `line` is the position of an
+effect in the user's code, as ` (FILE:LINE)`.
 """
 
 import json
@@ -33,6 +33,7 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
 
     `fixed_keys` names the effects that always have the same keys.
     """
+    # `is_interrupted` means that the crash has cut off a step with `repeat=False`. It is not about `interrupts`.
     if got.is_interrupted:
         return _in_interrupted_steps(got, wanted, there)
     if text := _in_runs(got.runs, wanted.runs, there):

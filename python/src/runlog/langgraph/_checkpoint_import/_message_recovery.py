@@ -6,6 +6,7 @@ message, `A` is a reply, and the graph trims the first turn in its last step:
     checkpoint   c1      c2     c3      c4      c5         c6
     source       input   loop   loop    input   loop       loop
     messages     none    Q1     Q1 A1   Q1 A1   Q1 A1 Q2   Q2 A2
+    turn         0       0      0       1       1          1
 
 Going back from `c6`, each checkpoint is compared with its parent to see which messages it has added. A checkpoint whose
 `source` is not `loop` begins a turn. So turn 0 has `Q1 A1` and ends at `c3`, and turn 1 has `Q2 A2` and ends at `c6`.
@@ -126,6 +127,7 @@ def _has_known_inputs(saved: CheckpointTuple, parent: CheckpointTuple) -> bool:
 def _inputs_of(saved: CheckpointTuple) -> Iterator[str]:
     """Yields the texts that the app has passed at a checkpoint, as an input or to resume an interrupt."""
     if saved.metadata.get("source") == "input":
+        # LangGraph keeps the graph's input in the channel START.
         yield from _texts_in(saved.checkpoint["channel_values"].get(START))
     resume_values = [value for _, channel, value in saved.pending_writes or () if channel == RESUME]
     yield from {*_texts_in(resume_values)}  # each text counts once

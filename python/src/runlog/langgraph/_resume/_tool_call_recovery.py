@@ -10,6 +10,9 @@ For example, a person approves the call `pay`. The tool begins, the run fails, a
 A rollback cannot undo a tool. So the graph's state keeps the calls that had begun before it, as *effects*.
 
 `provider_id` is the id of a call in the graph's messages, and `call_id` is its id in the log.
+
+The journal has its own view of the failed runs: `earlier_steps.tool` finds the step that one of them has begun for a
+call. That step's `result` is its TOOL_CALL_RESULT event, if readers still lack it.
 """
 
 from typing import Any
@@ -61,6 +64,7 @@ class EarlierCalls:
         call_id = logged_id(provider_id)
         if not (effect := self._store.state.effects.get(call_id)):
             return None
+        # The last interrupts with which this call has paused. `call.repeat` is false if its tool must not run twice.
         interrupt_ids = self._store.state.tool_interrupts.get(call.key, ())
         decisions = self._store.decisions()
         may_run = StartedCall(**effect).may_run_again(call.key, interrupt_ids, decisions, repeat=call.repeat)
@@ -108,6 +112,7 @@ class EarlierCalls:
         conversation = self._execution.branch["messages"]
         self.forget(call_id)
         self._contexts.apply_to_root(effect["context"])
+        # Without a `result`, the tool has not returned, and `result_of` makes an error message.
         stored = self._saver.load(effect["result"]) if effect["result"] else None
         result = result_of(provider_id, effect, stored, conversation)
         if self._has_unpublished_result(call_id):

@@ -7,6 +7,8 @@ log and applies to the state in memory. For example, a superstep with one node s
     ["writes", thread, namespace, "c1", task_id, [[0, "messages", value]]]
     ["checkpoint", thread, namespace, "c2", "c1", body, {"messages": value}]
 
+Here `c2` is the new checkpoint, and `c1` its parent. `body` has the checkpoint's metadata and its other fields.
+
 The *namespace* names the graph. It is empty for the outermost one, and the path of the calling nodes for a subgraph.
 """
 
@@ -56,7 +58,10 @@ class Saver(BaseCheckpointSaver[int]):
         self.write_order = WriteOrder()
         """Makes a synchronous graph store the writes of its nodes before the checkpoint that contains them."""
         self.opened: set[str] = set()
-        """The namespaces of the graphs that have begun or continued with this checkpointer."""
+        """The namespaces of the graphs that have begun or continued with this checkpointer.
+
+        The drain and the check of `no_repeat` read it, to know which graphs a new host can continue.
+        """
 
     def __deepcopy__(self, _: object) -> "Saver":
         """Returns this object itself, because the copy of a graph or of a config must write to the same run."""
@@ -125,6 +130,7 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         expects_checkpoint = self._is_checkpoint_next(config, task_id, task_path)
+        # This ends the wait in `put` for the writes of this node.
         self.write_order.written(task_id)
         await self.store.commit(self._writes_operations(config, writes, task_id), expects_checkpoint=expects_checkpoint)
 

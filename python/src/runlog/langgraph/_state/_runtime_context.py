@@ -47,7 +47,10 @@ class RuntimeContexts(BaseCallbackHandler):
     def __init__(self, saver: _Saver, invocation: str) -> None:
         """`invocation` is the name of the call of `invoke`. A run can have several."""
         self.run_ids = [saver.store.execution.held_run.run_id]
-        """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure."""
+        """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure.
+
+        `Invocation` replaces the list if this run resumes interrupts.
+        """
         self._saver, self._invocation = saver, invocation
         self._lock = threading.RLock()
         self._watches: dict[str, ContextWatch] = {}  # by the namespace of the graph
@@ -98,6 +101,7 @@ class RuntimeContexts(BaseCallbackHandler):
                 return True
             self._check_for_changes()
             nothing_else_runs = self._running <= nodes  # a later write would count as possibly theirs, too
+            # `writers` are the nodes and tools that may have made changes which are not stored yet.
             may_have_written = any(nodes & watch.writers for watch in self._watches.values())
             return nothing_else_runs and not may_have_written
 
@@ -145,6 +149,7 @@ class RuntimeContexts(BaseCallbackHandler):
             return []  # its changes must not be stored, and it still counts as a possible writer
         operations: list[Operation] = []
         for namespace, watch in self._watches.items():
+            # An entry has the changes since the last entry, and names the other work that may have made them.
             if entry := watch.take_entry(work):
                 stored = self._saver.dump(json.dumps(entry))
                 operations.append(["context", self._invocation, namespace, work.call_id, stored])

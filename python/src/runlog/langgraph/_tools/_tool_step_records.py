@@ -7,6 +7,9 @@ For example, the call `c1` of the tool `pay` makes these appends:
     {"step": "tool:c1#1", "result": "text"}   ["tool_result", ...]     TOOL_CALL_RESULT
 
 Each row is one append, so a new host finds either all of it or nothing.
+
+`call.id` is the id of the tool call in the log. A node can reuse it, so `call.key` identifies the call across hosts and
+runs. `call.writes` is what the tool has written directly to the graph's state.
 """
 
 import uuid
@@ -34,6 +37,8 @@ class ToolStepRecords:
         self._store, self._execution = saver.store, saver.store.execution
 
     async def store_begin(self, name: str, call: DurableCall) -> None:
+        """Stores the begin record of the step `name`. For a tool that may be repeated, the append can be deferred."""
+        # If the run is cancelled, `begun_calls` tells which calls may need a result. Readers never see a hidden call.
         if not call.is_hidden:
             self._execution.begun_calls.add(call.id)
         if self._resumes_interrupts():
@@ -49,9 +54,11 @@ class ToolStepRecords:
         operations: list[Operation] = []
         if not call.repeat:
             operations.append(["tool_begin", call.key])  # keeps a new host from running the tool again
+        # The *effects* are the calls of failed runs whose results the graph lacks.
         if call.id in self._store.state.effects:  # a failed run has begun this call, too
             operations.append(["settle", call.id])  # drops the outcome that it had there
         if operations:
+            # `with_host` adds the host's name, if this is its first begin record.
             await self._store.commit(operations, record=self._execution.with_host(record))
         else:
             await self._execution.begin(record, call.published_id, may_defer=call.repeat)

@@ -7,6 +7,8 @@ A node often returns old messages together with new ones. For example, it reads 
 A node writes to *channels*, the keys of its graph's state. The *chat* is the channel `messages` of the outermost graph.
 Outside the chat, a message can be *hidden* from readers, such as a draft. Or they see it as that of a *subagent*, such
 as an agent in a tool.
+
+A message's *key* is its id, or else Python's `id()`. Its `visible` form has its role, text and tool calls.
 """
 
 from collections.abc import Collection, Sequence
@@ -57,6 +59,7 @@ def diff_writes(
     for channel in known.channels(namespace, writes):
         diff.compare_channel(channel, node_input.get(channel.name, {}))
     known.by_key |= diff.new_copies  # only now, so that each channel was compared with the old copies
+    # LangChain's approval middleware writes a person's edits of tool calls to a channel of its own.
     diff.changes.corrections += corrections_in_writes(known, writes)
     return diff.changes
 
@@ -73,6 +76,7 @@ class _Diff:
 
     def compare_channel(self, channel: Channel, read: dict[Key, VisibleMessage]) -> None:
         """`read` has the messages of this channel in the node's input."""
+        # `item` is the dictionary or tuple from which `message` was converted, if any.
         written = {key: (message, item) for key, message, item in keyed_messages(channel.name, channel.value)}
         if removed := removed_by(channel.value, read, written):
             self._remove(removed, channel.name, read)
@@ -95,7 +99,7 @@ class _Diff:
                 self._edit(key, message, old, new, as_read=read.get(key))
 
     def _remove(self, removed: set[Key], channel: str, read: Collection[Key]) -> None:
-        """Takes those of the removed messages away from readers that `retracted` selects."""
+        """Takes removed messages away from readers, if `retracted` finds that they do not only shorten the prompt."""
         for key in retracted({key: self._known.by_key[key].visible for key in read}, removed):
             old = self._known.by_key[key]
             if self._writes_original(old, channel) and not self._known.is_hidden(old):
@@ -112,6 +116,7 @@ class _Diff:
     def _remove_from_subagent(self, key: Key, old: KnownMessage) -> None:
         """Removes the newest message of a subagent with this text, so that readers do not see the text twice."""
         if is_text(old.visible):
+            # `later` is the number of equal messages after the one to correct. `after=None` removes it.
             removal = Correction(id=str(key), before=old.visible, later=0, after=None, is_of_subagent=True)
             self.changes.corrections.append(removal)
 
@@ -143,6 +148,7 @@ class _Diff:
         graph_of_message = without_task_ids(old.namespace)
         if self._graph == graph_of_message:
             return channel in (old.channel, "messages")
+        # The path of the outermost graph is empty, and `|` separates the levels of a path.
         is_outer_graph = not self._graph or graph_of_message.startswith(f"{self._graph}|")
         return is_outer_graph
 

@@ -64,6 +64,7 @@ class MessageEvents:
                 else:
                     self._hidden_messages.add(visible_form(new.message))
             elif isinstance(new.message, ToolMessage):
+                # Readers may have got a result when the tool returned. If the node writes another, it is corrected.
                 if events := self._results.events(namespace, new.message, update.events):
                     update.events += events
                 elif correction := self._results.correction(namespace, new.message):

@@ -6,8 +6,8 @@ would be rejected, and so would each later run of the thread.
 
 So each reasoning message in the log has two digests in its metadata:
 - SIGNED_WITH covers the *setup*: the system prompt and the tools. `EarlierThinking` checks it for each request.
-- SIGNED_AFTER covers the messages before it. `is_as_signed` checks it when a prompt is built from the log. They can
-  differ if a library has sent a tool's error in another form than the conversation stores.
+- SIGNED_AFTER covers the messages before it. They can differ if a library has sent a tool's error in another form than
+  the conversation stores. A prompt that is built from the log loses all its thinking unless `is_as_signed` is true.
 """
 
 import functools
