@@ -51,6 +51,7 @@ export class Outline {
   /** @param {Record} record */
   #addToEpochs({ offset, epoch, time, event }) {
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
+    // If the host releases the run to wait, its epoch gets the reason, such as "time" or "message", and the moment.
     const waitsFor = waitReason(event);
     if (waitsFor) Object.assign(this.epochs[this.epochs.length - 1], { waitsFor, waitOffset: offset, waitAt: time });
   }

@@ -74,7 +74,8 @@ export async function readMessages(nodes, heldRun, claimed) {
  * @param {Nodes} nodes
  * @param {HeldRun} heldRun
  * @param {StoredSummary | undefined} summary the newest summary that this run has stored
- * @param {{ aboveChars?: number, keepChars?: number }} limits
+ * @param {{ aboveChars?: number, keepChars?: number }} limits a summary is due above `aboveChars`. It leaves out the
+ *   newest turns that fit into `keepChars`
  * @returns {Promise<{ messages: Json[], nextSummary?: NextSummary }>}
  */
 export async function readSummarized(nodes, heldRun, summary, limits) {
@@ -88,7 +89,7 @@ export async function readSummarized(nodes, heldRun, summary, limits) {
   const branch = await conversationCacheOf(nodes)
     .of(heldRun.threadId)
     .read(path, { signal: heldRun.signal, patienceMs: Infinity }, "short");
-  // Later reads of the history and of prompts must end at the same point.
+  // Later reads of the history and of prompts must end at the same point, so they add `view` to their queries.
   heldRun.view = { summarized: true, runId, at: branch.offset };
   if (runId === heldRun.runId) branchRuns.set(heldRun, branch.runIds);
   return branch;

@@ -105,6 +105,7 @@ export class AppendStream {
       signal: this.#stop.signal,
       repeat: () => false,
     };
+    // `keep` ends the attempt's timeout, and keeps the request open until `#read` releases it.
     await this.#nodes
       .send("/v1/append", init, (response, attempt) => this.#read(response, attempt.keep()))
       .catch(() => {});

@@ -3,8 +3,10 @@
 //
 // For example, the log has u1 a1 u2 a2. The user edits u2, and the frontend posts u1 a1 u3:
 //
-//   the list   earlier: u1 a1   sending: u3   Its *end* is the last turn of `earlier`.
-//   the plan   before: u1 a1    added: u3     replaces: true
+//   the list   `earlier` is u1 a1, and `sending` is u3
+//   the plan   the run continues after u1 a1 (`before`), brings u3 (`added`), and `replaces` u2 a2
+//
+// The *end* of a list is the last turn of `earlier`, here u1 a1.
 //
 // `submit` and the adapter of the AI SDK both follow these rules. The module does no I/O.
 import { hasMessage } from "./turns.js";

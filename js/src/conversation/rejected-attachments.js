@@ -35,6 +35,7 @@ export async function readRejected({ earlierRecords, runId }, messages, model) {
     }
   }
   if (verdicts.files.length > 0) await applyEarlierRuns(earlierRecords, messages, currentTurn, verdicts, model);
+  // Applying the runs has set `rejection` on each attachment that the prompt must leave out.
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
   // Warn only about a new rejection: no run has got a reply since the attachment was left out.
   if (rejected.some(({ rejection }) => rejection?.replies === 0))
@@ -131,6 +132,7 @@ function makesOlderRunsIrrelevant({ calls, end }, files) {
     .map(({ name }) => name)
     .join();
   if (!names) return true;
+  // A model call's `names` are the short hashes of the attachments in its prompt.
   const hasSentAll = calls.some((call) => call.names?.join() === names);
   return hasSentAll && calls.every(hasReply);
 }

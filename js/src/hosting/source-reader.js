@@ -60,6 +60,7 @@ export class SourceReader {
       this.#checkCutOffs();
       for await (const event of this.#eventsOfRun(this.#iterator)) {
         this.#track(event);
+        // `put` waits while the queue is full, and gives false once it is closed.
         if (!(await queue.put(serializeEvent(event)))) break;
       }
     } catch (error) {
@@ -113,6 +114,7 @@ export class SourceReader {
   #track(event) {
     if (!this.hasEvents && this.#replays) this.#heldRun.replay(); // begins the comparison with the log
     this.lastEvent = event;
+    // `served` says that the host has claimed the run with `serve`.
     if (event.type === "TOOL_CALL_RESULT" && this.#replays && this.#heldRun.served) {
       warnOnce(
         "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",

@@ -43,7 +43,8 @@ import { resultsDigestOf, resultsIn } from "./tools/tool-results-in-requests.js"
  *
  * @typedef {Object} PromptDigests
  * @property {string} [results] of the tool results. It tells this request from earlier ones of the same agent loop
- * @property {string} [setup] for Anthropic: of the system prompt and the tools
+ * @property {string} [setup] for Anthropic: of the system prompt and the tools. It rejects a reply's signed thinking in
+ *   a later request if these have changed
  */
 
 export class ModelCall {
@@ -82,6 +83,7 @@ export class ModelCall {
     this.#run()
       .then(
         (stored) => {
+          // `liveReply` is set only if this host has fetched the reply.
           const { liveReply } = this.#fetcher;
           return deliverReply(this.#context, liveReply ?? stored, this.#digests, { isReplayed: !liveReply });
         },

@@ -77,6 +77,7 @@ export class Journal {
   constructor(nodes, heldRun, resumes, isClaimOutdated) {
     this.#nodes = nodes;
     this.#heldRun = heldRun;
+    /** Counts the takeovers since the last finished step, so that a run that kills each of its hosts can be ended. */
     this.withoutProgress = new FailuresWithoutProgress(heldRun);
     /** Whether the run resumes an interrupt. */
     this.resumes = resumes;

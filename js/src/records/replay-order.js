@@ -88,6 +88,8 @@ export class ReplayOrder {
     this.earlyCalls.call(name, recorded !== undefined && this.#isEarly(recorded));
     if (!recorded) return { seen: isAlone ? undefined : this.#seen, ms: this.#msToStore(), dropped };
     recorded.isCalled = true;
+    // A stored result does not stream, so the replay must not wait for steps that the stream's callbacks have called.
+    // This sets their `mayBeFromCallback`.
     if (streams) markCallbackSteps(this.#entries, recorded);
     this.#cursor.advance();
     return {}; // an earlier host has stored these fields

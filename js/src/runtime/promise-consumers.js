@@ -1,6 +1,7 @@
 // An *inbox* is a step that takes the user's queued messages. It must not take messages that nobody would read (see
 // lost-race-detection.js). But JavaScript does not tell a promise who waits for it, or that it has lost a race. So this
-// file monkey-patches the promises of steps, and records their *consumers*: each `then` and each `await`.
+// file monkey-patches the promises of steps, and records their *consumers*: each `then` and each `await`. It only
+// collects them, and inbox-consumers.js judges them.
 //
 // `Promise.race` passes the same two native functions to the `then` of all its entries: the `resolve` and `reject` of
 // its own promise. They are called *settlers* here. Once one entry has called a settler, the other entries have lost.

@@ -24,8 +24,8 @@ export class LoopSteps {
   #endingSignals = new Map();
   #hasTimedOut = false;
   /**
-   * The ids of the approved tool calls that the loop begins with. The first model call clears the set, because a model
-   * can reuse an id for a new tool call.
+   * The ids of the approved tool calls that the loop begins with, set by the adapter. The first model call clears the
+   * set, because a model can reuse an id for a new tool call.
    * @type {Set<string>}
    */
   approvedIds = new Set();
@@ -92,6 +92,7 @@ export class LoopSteps {
     // A loop that gives up stores its error in place of its next model call.
     const earlierError = this.#failure.storedError();
     const trackedWork = (/** @type {Attempt} */ attempt) => {
+      // If the loop gives up, its record names the attachments of this attempt's prompt.
       this.#failure.lastModelAttempt = attempt;
       return work(attempt);
     };
@@ -100,6 +101,7 @@ export class LoopSteps {
     // The record under this name is the step that gave up. Replay it to keep the order of the steps, and then throw the
     // original error.
     await outcome.catch(ignoreStepFailure);
+    // `run` then passes this error on, and stores no second step for it.
     this.#failure.markReplayed(earlierError, name);
     throw earlierError;
   }

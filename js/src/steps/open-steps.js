@@ -181,6 +181,7 @@ export class OpenSteps {
       progressAt: this.#progressAt,
     };
     const decision = decideRelease(run);
+    // With "sleep", the cluster wakes the run when a wait is over. With "handOver", another host continues it at once.
     switch (decision.action) {
       case "sleep":
         if (waitsOnlyForAbortableInboxes(run))

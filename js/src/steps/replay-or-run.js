@@ -34,7 +34,8 @@ export class StepPerformer {
    * @param {(isFailure: boolean, outcome: unknown) => void} settle
    */
   replay(task, record, settle) {
-    // A model can reuse the id of a tool call. This call has used it, so the next one must not continue an older step.
+    // A model can reuse the id of a tool call. So remove the step that an earlier run has for this id, or the next call
+    // with the id would continue it.
     if (task.callId !== undefined) this.#parts.journal.earlier.takeTool(task.callId);
     const handOver = () => {
       let value;
@@ -59,6 +60,7 @@ export class StepPerformer {
     const { name, scope, awaited } = task;
     const { drainGate, heldRun, journal, slot } = this.#parts;
     scope.throwIfStopped();
+    // The same step in an earlier run that resumed the same interrupt, if there is one.
     const earlier = takeEarlierStep(journal, task);
     await scope.order.replayed();
     // A read-only check of the agent's code only replays the records. This step would be new work, so the check ends.
@@ -70,6 +72,7 @@ export class StepPerformer {
     // Abandon the step if a failed attempt of its outer step has called it, and the outer step has been retried since.
     if (scope.ended === "retried") throw new Abandoned();
 
+    // `start` has the step's key and the fields of its start record. Its `past` can include the records of `earlier`.
     const start = startingPointOf(heldRun, task, earlier, beginFields);
     // An earlier run has resumed the same interrupt, and has finished this step before it failed.
     const inherited = start.past.recordOf(name);
@@ -77,6 +80,7 @@ export class StepPerformer {
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start.begin, earlier);
     // A step has either a function, or a time, message or child that it waits for (`awaited`).
     if (!awaited) return this.#runner.perform(task, start);
+    // During a drain, `admit` can keep the wait from beginning. It then rejects when the run is released.
     const record = await drainGate.admit(task, () => this.#waitSteps.perform(task, awaited, start));
     return outcomeOf(record, task);
   }

@@ -22,13 +22,13 @@ import { recordChunk, splitDeltas } from "./delta-merging.js";
 export class ModelCalls {
   #steps;
   /**
-   * Set while this host calls the model.
+   * Writes the reply into the conversation. It is set while this host calls the model.
    * @type {ReplyRecorder | undefined}
    */
   #recorder;
   /** Whether `chat` is reading a reply, from the provider or from a stored step. */
   isReadingReply = false;
-  /** Whether this host has called the model. */
+  /** Whether this host has called the model. From then on, invoke-state.js no longer treats the loop as a replay. */
   hasRun = false;
   /**
    * The ids that new tool calls must not have: those of open calls, and of calls with an interrupt. `chat` names an
@@ -112,6 +112,7 @@ export class ModelCalls {
           failure = { error: errorOf(chunk), chunk };
           break;
         }
+        // Add the chunk to `chunks`, the value of the step. The conversation gets its chunks through `record`.
         recordChunk(chunks, chunk);
         yield chunk;
       }

@@ -84,6 +84,7 @@ class Hosting:
 
     def _start_work(self, agent: Agent) -> asyncio.Task[Outcome]:
         self._held_run.has_global_hooks = self._host.global_hooks
+        # These hooks patch asyncio's task factory and Python's threads, to follow those that an agent starts.
         if self._host.global_hooks:
             watch_tasks(self._held_run.loop)
             watch_threads()
@@ -148,7 +149,8 @@ class Hosting:
 
     async def _complete(self, result: Any) -> Outcome:
         completion = await build_completion(self._hosted, result)
-        # If this end starts a deferred child, first wait for the functions of steps that still run after a timeout.
+        # This end can start a deferred child, such as one that cleans up. If so, first wait for the functions of steps
+        # that still run after a timeout.
         await delay_end(self._hosted, completion.status)
         self._held_run.raise_if_stopped()
         self._ending = Outcome(self._held_run.run_id, completion.status, result)

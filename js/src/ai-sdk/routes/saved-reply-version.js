@@ -1,9 +1,11 @@
 // An app can save each reply as a row in its own table. Several runs can write one reply, so each save has a `version`,
 // and the table keeps the highest. This file reads a reply as one run has left it, and computes that version.
 //
-// For example, run r1 wrote the previous reply. r2 began this reply and ended with an approval request, and r3
-// continued it. After r2, the version is 1. After r3, it is 2. In both, `startedAt` is that of r2, and `runBefore` is
-// r1.
+// For example, three runs follow each other:
+//
+//   r1   writes the previous reply                              it is `runBefore`
+//   r2   begins this reply, and ends with an approval request   version 1. Its start is the reply's `startedAt`
+//   r3   continues this reply                                   version 2
 //
 // Retention can delete r2 and r3, and the app can then copy its row back into the log. The copy has a `rowVersion` in
 // its metadata, which is at least 2, and the count goes on from there. So versions can skip numbers, and `startedAt` is
@@ -40,6 +42,7 @@ import { sourcedMessages, toUIMessages } from "../messages/to-ui-messages.js";
 export async function replyAfterRun(log, thread, runId) {
   const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
   const { runIds } = branch;
+  // Maps each UI message to the AG-UI messages from which it is built.
   const sources = sourcedMessages(branch);
   const uiMessages = [...sources.keys()];
   const message = uiMessages.at(-1);

@@ -163,6 +163,7 @@ function assign(caller, call, invocation, { isAmbiguous }) {
   if (isFirstStart && isAmbiguous) return undefined; // no call must get a wrong result
   if (isFirstStart) warnUnlessClearApproval(payloads);
 
+  // Claim the call, so that `isUnmatched` is false for every later invocation.
   steps.toolPlaces.set(id, scope.prefix);
   expectedCallsOf(scope).markBegun(call);
   return { callId: id, isDenied: payloads.some(denies) };
@@ -175,6 +176,7 @@ function assign(caller, call, invocation, { isAmbiguous }) {
  * @param {Invocation} invocation
  */
 const ranAsStandaloneStep = ({ steps, scope }, { standaloneStep }) =>
+  // `standaloneStep` is the name that the invocation's step has if no call matches.
   isRecorded(scope, standaloneStep) || Boolean(steps.earlier.step(scope.nextName(standaloneStep)));
 
 /** @param {unknown[]} payloads of the decisions about a call */

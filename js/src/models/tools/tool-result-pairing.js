@@ -88,6 +88,8 @@ class ResultPairing {
       if (!call) continue;
       // A silent request can have an invented result for a call of the conversation.
       if (sender.isSilent && !isSilentCall(call)) continue;
+      // `storeResult` also sets the call's `isPaired` and `hasResult`. It gives false if the call does not get this
+      // result, as when the step of a durable tool stores one.
       if (await storeResult(this.#steps, call, result)) pairedIds.push(call.id);
     }
     return pairedIds;

@@ -45,6 +45,7 @@ class InboxStep(WaitStepCall):
 
     async def finish(self) -> Any:
         inboxes = self.execution.scopes.inboxes()
+        # While it is open, a race can dismiss the step. In a branch that has lost already, that happens at once.
         with inboxes.opened(self._race_entry):
             inputs = await super().finish()
             if inputs:  # the branches of races in which this step runs must now win
@@ -71,6 +72,7 @@ class InboxStep(WaitStepCall):
             if not inbox["inputs"] and not may_be_empty:
                 return None
             # If the agent, or the step that has called the inbox, has returned, nobody would get the messages.
+            # `_surroundings` has the steps around this one. `Abandoned` ends the step like a cancel, but has no record.
             if self.execution.waits.has_returned(self._surroundings):
                 raise Abandoned
 

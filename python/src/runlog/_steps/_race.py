@@ -46,7 +46,7 @@ class _Race:
             unwatch(racer)  # an inbox in this branch need not guess whether it has lost, because the race tells it
 
     async def run(self) -> tuple[int, Any]:
-        stored_winner = self._winner_step.read()  # from an earlier host
+        stored_winner = self._winner_step.read()  # from an earlier host. Only a race in a framework has one
         candidates = [self._replay_winner(stored_winner)] if stored_winner else self._racers
         await self._wait_for_first(candidates)
 
@@ -63,6 +63,7 @@ class _Race:
         if _has_returned(winner):
             if not stored_winner:
                 self._winner_step.store(StoredWinner(index, self._branches_around(dismissed_inboxes)))
+            # Record which open steps have lost, for a retry of the run.
             store_losses(self._execution, {*self._racers} - {winner}, self._owned_racers)
         return index, winner.result()
 
@@ -135,7 +136,7 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
         return await branch
 
     racer = asyncio.create_task(run(this_task()))
-    execution.race_tasks.add(racer)
+    execution.race_tasks.add(racer)  # the host cancels these tasks when it is done with the run
     racer.add_done_callback(execution.race_tasks.remove)
     racer.add_done_callback(_has_returned)  # nobody else retrieves the exception of a loser
     return racer

@@ -36,7 +36,7 @@ class Scopes:
         self._held_run, self._writer, self._journal, self._fatal = held_run, writer, journal, fatal
         self.agent = self.new_order("")
         """The replay order of the agent's scope, which has the steps outside other steps."""
-        self.agent_has_raised = False
+        self.agent_has_raised = False  # set by `_run_ending.py` when the agent has ended
         self._unordered_scopes: dict[str, StepsByName] = {}  # the scopes inside frameworks, by prefix
         self._uses: Counter[str] = Counter()  # how often each name was used outside steps
         self._inboxes = weakref.WeakKeyDictionary[StepsByName, Inboxes]()
@@ -89,7 +89,10 @@ class Scopes:
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
     def order(self) -> StepsByName:
-        """Returns the object that gives the steps of the caller's scope their stored results."""
+        """Returns the object that gives the steps of the caller's scope their stored results.
+
+        Outside frameworks, it is a `ReplayOrder`, the subclass that also keeps the recorded order.
+        """
         if order := self._order_outside_frameworks():
             return order
         # Inside a framework, steps are matched with their records only by name.

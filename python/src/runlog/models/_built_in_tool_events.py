@@ -2,7 +2,7 @@
 
 Small extras go into the same append as the step record. An append has room for only one large event, and that is the
 step record. So pictures and other large extras are deferred: each follows in an append of its own. The step record
-lists them, so that the next host can write those that are missing after a crash.
+lists their positions in `late.places`, so that the next host can write those that are missing after a crash.
 """
 
 import re

@@ -1,7 +1,7 @@
 """Recognizes the HTTP requests that call a model, and reads their API format, model and secrets.
 
-The secrets are collected to redact them in stored errors. A "poll" is a GET request for a response that OpenAI computes
-in the background.
+It also computes a request's digests, which name its step. The secrets are collected to redact them in stored errors.
+A "poll" is a GET request for a response that OpenAI computes in the background.
 """
 
 import hashlib

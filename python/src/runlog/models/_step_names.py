@@ -1,7 +1,13 @@
 """Names the step of a model request, so that a new host finds the stored reply.
 
 Libraries send parallel requests in no fixed order, so the name cannot be a number. It is made of the request's digests,
-from coarse to exact: `model:TURN:SHAPE:TIMELESS:WHOLE`.
+from coarse to exact: `model:TURN:SHAPE:TIMELESS:WHOLE`. A request's *fit* with a recorded one says how many agree:
+
+    digest      is computed from                                              the fit, if it is the last that agrees
+    TURN        the last user message, and the number of tool results since   SAME_TURN, the lowest above NONE
+    SHAPE       the request without the words that have a digit               SAME_SHAPE
+    TIMELESS    the request without its times                                 SAME_BUT_TIMES
+    WHOLE       the whole request                                             EQUAL, the highest
 
 Host A sends a prompt with "It is 09:00", stores the reply, and dies. Host B sends it with "It is 09:05". This request
 has *changed*: it equals no recorded one. So it *takes* the recorded step that it fits best, which means that it gets
@@ -51,6 +57,7 @@ class StepNames:
         self._journal, self._model_calls = journal, model_calls
         self._untaken_steps = _recorded_steps(journal, prefix)
         self._waiting_requests = Counter[Digests]()  # those in `_let_siblings_choose`
+        # The stored replies that changed requests have taken. Each has the `fit` of the request that took it.
         self._reassigned_replies: list[ReassignedReply] = []
 
     async def name_for(self, request: Digests) -> str:
@@ -59,6 +66,7 @@ class StepNames:
         if is_changed:
             await self._let_siblings_choose(request)
             best_fit = _best_fit(request, self._candidates(request))
+            # Raise `steps_diverged` if a reply that another changed request has taken could belong to this one.
             for reply in self._reassigned_replies:
                 reply.check_against(request, best_fit)
 

@@ -64,7 +64,7 @@ class Approvals:
                 "ids": [request.interrupt_id for request in requests],
                 "state": dump_state(state),
                 "late": self._steering.inserted,  # user messages that were inserted while the agent ran
-                **self._context_changes.dump(),
+                **self._context_changes.dump(),  # how the user's context object has changed during this `invoke`
             }
 
         await perform(self._execution, APPROVALS_STEP, store)
@@ -95,6 +95,7 @@ class Approvals:
         has_model_replied = any(message["role"] == "assistant" for message in later_messages)
         if not has_model_replied:
             return False
+        # An approved call is due if it has no result, or only an earlier denial.
         approved_but_not_run = [decision for decision in self._decisions.values() if is_due(self._execution, decision)]
         for decision in approved_but_not_run:
             # A call that has not run has a result only if an earlier run has denied it. The reply can build on that.

@@ -8,6 +8,10 @@ since then. In this example, `Q` is a user message, and `A` is a reply:
 
 `Q1 A1` match, so the user has replaced `Q2` with the new message `Q3`. The *cut* is the position of the first replaced
 old message, here 2. The graph continues at the checkpoint before it, which ends the first turn.
+
+In the code, `stored` has messages of the old chat, and `logged` those of the conversation. A `Match` pairs a series of
+equal messages in both lists. Its `stored_end` and `logged_end` are the positions after the last pair.
+`old.is_complete` says that the checkpointer still has the chat's first checkpoint.
 """
 
 from collections.abc import Sequence
@@ -122,6 +126,7 @@ def _matches(stored: list[ChatMessage], logged: list[ChatMessage], is_complete: 
 
 def _overlap_before(old: OldTurns, cut: int, covered: list[ChatMessage]) -> Overlap:
     """Moves the cut back to the start of its turn, because a state exists only for the end of a whole turn."""
+    # `ends` has the last checkpoint of each turn, and a message's `turn` is the index of its turn.
     turn_count = len(old.ends)
     kept_turns = old.messages[cut].turn if cut < len(old.messages) else turn_count
     # A turn can begin with several user messages. The graph must get those before the cut again.

@@ -56,6 +56,7 @@ def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
     - `{"decisions": [{"type": "approve"}]}` and `{"approved": false}` stay as they are.
     - `{"editedArgs": {"sum": 5}}` raises, because it has neither `approved` nor a decision with that edit.
     """
+    # `consent_in` is True for an approval, False for a denial, and None if the payload's form tells neither.
     if not isinstance(payload, dict) or consent_in(payload) is False:
         return payload  # `rejection_for` converts denials
     _check_edit_spelling(interrupt_id, payload)
