@@ -35,14 +35,17 @@ const pageSize = 100;
 const highlightMs = 2000;
 const pollMs = 5000;
 
-/** @param {Frame} frame */
+/**
+ * Shows the list, and keeps it up to date.
+ * @param {Frame} frame the web UI around this view. `frame.draw` draws the view again, and `frame.fail` shows an error
+ */
 export async function open(frame) {
   const view = new RunListView(frame);
   const { pages } = view;
   frame.show(
     "Runs",
     () => view.draw(),
-    () => view.bulk.drawn(),
+    () => view.bulk.drawn(), // after each drawing: opens or closes the dialog of an action on many runs
   );
 
   const reload = throttled(() => view.load(), frame.fail);
@@ -70,7 +73,7 @@ class RunListView {
     this.causes = new FailureCauses(frame.draw);
     this.bulk = new BulkActions(frame);
     this.pages = new RunPages((runs) => {
-      this.causes.read(runs);
+      this.causes.read(runs); // loads the errors of the failed runs, which the API's list lacks
       frame.draw();
     });
     this.filters = new Filters(frame.query, route, () => {
@@ -100,6 +103,7 @@ class RunListView {
   draw() {
     const { frame, filters, bulk, pages } = this;
     const loadOlder = () => pages.loadOlder().catch(frame.fail);
+    // `filters.others` draws the filters that have no control in the toolbar.
     return html`
     ${this.#toolbar()}
     ${filters.others()}${threadsLink(frame.query)}${bulk.dialog()}

@@ -1,11 +1,15 @@
 // A frontend posts its whole list of messages, and that list can belong to an older branch of the thread. This file
-// reads the branches with which it must be compared. For example, a tab has loaded the turns 1 2a 3a. Another tab edits
-// turn 2. The first tab then removes 3a, and sends a new message:
+// reads the branches that `planOf` (posted-messages-plan.js) needs to find where the new message belongs.
 //
-//   the list    1 2a, new   its *end* is 2a, the last turn before the messages that the user is sending
-//   `newest`    1 2b        the branch of the thread's newest run
-//   `shown`     1 2a 3a     the branch of the last run that this tab has received (`shownRunId`)
-//   `followed`  1 2a 3a     the newest branch that has the end of the list
+// A list ends with the messages that the user is `sending`. The last turn before those is called its *end*. For
+// example, a tab shows the turns A B C, and another tab replaces B and C with X. The first tab then removes C, and
+// posts A B with a new message. So the end is B. The list is compared with up to three branches:
+//
+//   `newest`    the branch of the thread's newest run: A X. The caller has read it already
+//   `shown`     the branch of the last run that this tab has received (`shownRunId`): A B C
+//   `followed`  the newest branch that has the end. It is not searched for here, because `shown` has B
+//
+// A *version* is a `branch` together with its messages in the frontend's format (`logged`).
 import { findBranch } from "../cluster/branch-search.js";
 import { isQueuedOrSkipped, readBranch } from "../cluster/thread-and-branch-reads.js";
 import { readRun } from "../cluster/api-paths.js";
@@ -18,7 +22,7 @@ import { fallback } from "../errors.js";
 
 /**
  * Returns `shown` and `followed`, as far as they exist and are needed. `removesTurns` says whether the turns after the
- * end of the list (3a) are removed "always", or at most if this frontend has received them.
+ * end of the list (C) are removed "always", or at most if this frontend has received them.
  * @template {Version} V a branch, with its messages converted to the frontend's format (`logged`)
  * @param {Nodes} nodes
  * @param {List} list
@@ -38,6 +42,7 @@ export async function readVersions(
     if (branch === newest.branch) return newest;
     return branch && convert(branch);
   };
+  // `endIn` returns the index after the list's end in some messages, or undefined if they lack that turn.
   const hasEnd = (/** @type {V | undefined} */ version) => version !== undefined && endIn(version.logged) !== undefined;
   const findVersionWithEnd = async () =>
     versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));

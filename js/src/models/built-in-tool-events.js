@@ -62,6 +62,7 @@ export function emitExtras(writer, request, body, callIds) {
   const { steps, attempt } = writer;
   const chooseIds = idChooser(writer, callIds);
   const late = [];
+  // Each entry has the provider's id of a call, and its id in the conversation.
   const openCalls = /** @type {Array<[unknown, string]>} */ ([]);
   let chars = 0;
   let count = 0;

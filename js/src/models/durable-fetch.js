@@ -49,7 +49,7 @@ export function fetchFor(owner, options) {
  * @type {typeof import("../../models.js").createDurableFetch}
  */
 export function createDurableFetch(options) {
-  beforeAgents.add(patchQueues);
+  beforeAgents.add(patchQueues); // a host calls these functions before each agent begins
   return buildFetch("createDurableFetch", options);
 }
 
@@ -73,7 +73,7 @@ function buildFetch(functionName, options) {
     const isModelUrl = addressOf(input).format !== undefined;
     if (isModelUrl) checkUse(caller);
     if (!caller || isInAdapterStep(caller)) return send(given);
-    const { steps, scope } = caller;
+    const { steps, scope } = caller; // the run's execution, and the agent or step function that calls `fetch`
 
     // 2. Read the request. It counts if it goes to a model, or polls for a reply that OpenAI produces in the
     // background.
@@ -97,7 +97,8 @@ function buildFetch(functionName, options) {
       const response = await send(init);
       if (!response.ok || isUnfinished(request, await response.clone().json())) return response;
     }
-    // Anthropic rejects thinking that was signed with another system prompt or other tools, so remove that.
+    // Anthropic rejects thinking that was signed with another system prompt or other tools, so remove that. `changes`
+    // has the options of `fetch` that send the new body.
     const { body, changes } = await withoutStaleThinking(steps, request);
     return new ModelCall(
       caller,
@@ -109,6 +110,7 @@ function buildFetch(functionName, options) {
 }
 
 function warnIfNoAsyncContext() {
+  // Either the runtime keeps the async context across an `await`, or the program has named the run itself.
   if (followsAwait || isBound()) return;
   warnOnce(
     "durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)",
@@ -138,7 +140,8 @@ function checkUse(caller) {
 }
 
 /**
- * Reports whether the adapter of a framework has already made a step for this very model call.
+ * Reports whether the adapter of a framework has already made a step for this very model call. `scope.outer` is the
+ * step whose function is running, if there is one.
  * @param {Caller | undefined} caller
  */
 const isInAdapterStep = (caller) => caller?.scope.outer?.isModelCall;

@@ -4,6 +4,8 @@
 // If the reply calls the tool `weather`, the library will at once invoke that tool, and then send its result in the
 // next request. So the call is registered first, twice: the tool looks it up in the scope's *expected calls*, and the
 // next request in the run's *pairing* of calls and results.
+//
+// For Anthropic, this file also notes whether later requests may still repeat the reply's thinking (`trackThinking`).
 import { tryParseJson } from "../json.js";
 import { finishExtras } from "./built-in-tool-events.js";
 import { expectedCallsOf } from "./tools/expected-tool-calls.js";
@@ -19,7 +21,7 @@ import { pairingOf } from "./tools/tool-result-pairing.js";
 /**
  * @param {CallContext} context
  * @param {Reply} reply
- * @param {PromptDigests} digests of the request
+ * @param {PromptDigests} digests of the request's tool `results`, and of its `setup` (see `trackThinking`)
  * @param {{ isReplayed: boolean }} origin whether the reply comes from an earlier host
  */
 export async function deliverReply(context, reply, digests, { isReplayed }) {
@@ -49,6 +51,7 @@ function isNewReply(request, { background }) {
 }
 
 /**
+ * Returns the reply's calls of the program's tools. `isSilent` says that the reply stays out of the conversation.
  * @param {CallContext} context
  * @param {Reply} reply
  */

@@ -4,6 +4,9 @@
 //
 // A new host asks about single steps: "order#1" has one attempt and is cut off, and "order#1/charge#1" has a result.
 // It also asks for the records of a scope, to repeat their order. The scope "order#1/" has the last two.
+//
+// The field with the step's name tells the kind of a record: `begin` starts an attempt, `step` is the outcome, `retry`
+// ends a failed attempt that another one follows, and `cancelled` says that the agent has cancelled the step.
 import { attachEvents, nameIn, prefixOf, splitJoined } from "./step-record.js";
 import { StepState } from "./step-state.js";
 /** @import { Clock } from "../types.js" */
@@ -168,7 +171,7 @@ export class StepHistory {
   recordsIn(prefix) {
     const records = this.#recordsByScope.get(prefix) ?? [];
     if (this.#cancelled.size === 0) return records;
-    // A joined record is split, so that the call of a cancelled step stays.
+    // A node can join a start record and its outcome into one. That is split, so that a cancelled step's call stays.
     return records.flatMap(splitJoined).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
   }
 
@@ -220,7 +223,7 @@ function renamedRecords(earlier, name) {
     for (const kind of ["begin", "step", "cancelled", "retry"]) {
       if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
     }
-    attachEvents(record, referredEvents);
+    attachEvents(record, referredEvents); // a record only refers to its events, such as the one with a tool's result
     return record;
   });
 }

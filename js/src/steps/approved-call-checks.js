@@ -68,8 +68,9 @@ export class ApprovedCalls {
   /**
    * Returns the approved calls of a history. It throws if the interrupted run was deleted after the approval.
    * @param {History} history
-   * @param {ResumingRun} run
-   * @param {Partial<ApprovalFormat>} format
+   * @param {ResumingRun} run its `resume` has the decisions
+   * @param {Partial<ApprovalFormat>} format says which interrupts ask for an approval (`isRequest`), and which
+   *   decisions give it (`isYes`)
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {

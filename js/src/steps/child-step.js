@@ -59,7 +59,7 @@ export class ChildStep {
     const startRecordIfNeeded = this.#needsStartRecordFirst(task, options) ? startRecordStored : undefined;
     return Promise.all([idempotencyKey, startRecordIfNeeded, this.#checkClusterLevel(options)]).then(([key]) => {
       task.scope.throwIfStopped();
-      return this.#children.start(key, options);
+      return this.#children.start(key, options); // asks the cluster to create the child, unless this key has one
     });
   }
 

@@ -15,7 +15,8 @@ import { WaitResolutionOrder } from "./wait-resolution-order.js";
  * @property {number} [until] a time of the run's clock
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
- * @property {boolean} [unheard] marks an inbox that has lost a race. It has no `message`, so that it takes none
+ * @property {boolean} [unheard] marks an inbox that has lost a race. It has no `message`, so that it takes none. Only
+ *   idle-release.js reads this mark
  */
 
 /**
@@ -46,7 +47,8 @@ export class Waits {
    * @param {HeldRun} heldRun
    * @param {AbortController} halt aborts when no step of the run may begin any more
    * @param {import("./open-steps.js").OpenSteps} openSteps
-   * @param {import("./concurrency-slot.js").ConcurrencySlot} slot
+   * @param {import("./concurrency-slot.js").ConcurrencySlot} slot the run can give it up while it waits for
+   *   children. No wait resolves until the run has it again
    */
   constructor(heldRun, halt, openSteps, slot) {
     this.#heldRun = heldRun;

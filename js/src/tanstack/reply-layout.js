@@ -5,7 +5,7 @@
 
 /**
  * @typedef {Object} Block one stretch of a reply. A layout is a list of blocks
- * @property {"thinking" | "text" | "tool-call"} type
+ * @property {"thinking" | "text" | "tool-call"} type "thinking" is TanStack's word for reasoning
  * @property {string} of the id of the transcript's message that has its content
  * @property {number} [length] for a text: how many characters of that message it covers
  */

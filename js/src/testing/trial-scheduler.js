@@ -123,10 +123,11 @@ export class TrialScheduler {
   async #poll(trial) {
     const idle = await trial.idleState(this.#aheadMs);
     if (!idle) return undefined; // it works
+    // `dueAt` is when the trial's first sleep or timeout ends, or Infinity if it has none.
     if (idle.dueAt < Infinity) return idle;
     const mayStillWake = idle.runs.some(({ ended }) => !ended) && performance.now() < idle.since + stuckAfterMs;
     if (mayStillWake) return undefined;
-    const obstacle = trial.obstacle(idle.runs);
+    const obstacle = trial.obstacle(idle.runs); // undefined if the tested run has ended
     this.#end(trial, obstacle ? { obstacle } : reportOf(trial, idle.runs).then((report) => ({ report })));
     return undefined;
   }

@@ -63,6 +63,7 @@ export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
  */
 export function sourcedMessages(history) {
   const { messages, interrupts = [] } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
+  // `calls` gives the part of each tool call its result and its approval.
   const calls = new CallOutcomes(messages, interrupts);
   /** @type {Draft[]} */
   const drafts = [];
@@ -120,6 +121,7 @@ function replyDraftFor(message, drafts) {
 
 /**
  * Returns the calls that were denied because the conversation went on, and that have no result in the log.
+ * history-to-prompt.js needs their ids for the prompt.
  * @param {History} history
  * @returns {string[]}
  */

@@ -15,8 +15,8 @@ import { takenMessagesIn, overlapDetector } from "./inbox-reply-splitting.js";
 
 /**
  * Yields the events of a reply, up to the next user message that its run takes from the inbox.
- * @param {ChatRequests} conversation
- * @param {Request} request
+ * @param {ChatRequests} conversation the open `requests` and the `watchers` of the chat
+ * @param {Request} request this sets its `isCut`, for which reply-stream.js ends the SDK's stream with a finish
  * @param {Reply} reply
  * @returns {AsyncGenerator<any, void, void>}
  */
@@ -38,6 +38,7 @@ export async function* replyEvents(conversation, request, reply) {
     }
     // Like A, the run takes another user message. The take at `from` is excluded, because this reply begins with it.
     if (offset > from && takenMessagesIn(event)) {
+      // The event's value names the run that was taken, like B.
       request.isCut = await streamsReplyTo(conversation, event.value.runId);
       if (request.isCut) return;
     }
@@ -78,6 +79,7 @@ export async function followTake(conversation, reply, signal) {
  */
 async function streamsReplyTo(conversation, runId) {
   if (conversation.watchers.size > 0) return true;
+  // `begun` resolves with the reply of a request as soon as its run exists.
   const replies = await Promise.all(conversation.requests.map(({ begun }) => begun.catch(() => undefined)));
   return replies.some((reply) => reply?.runId === runId);
 }

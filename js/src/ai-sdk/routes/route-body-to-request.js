@@ -19,12 +19,14 @@ import { readPost, checkAgainstLog, checkedLast } from "./route-body-validation.
 /**
  * @param {import("../../types.js").Nodes} nodes
  * @param {any} postedBody
- * @param {ChatResponseOptions} options
+ * @param {ChatResponseOptions} options only a `trusted` sender may write system messages and replies
  * @returns {import("../requests/chat-request-to-run.js").ChatRequest}
  */
 export function requestOf(nodes, postedBody, options) {
   const { trusted, fromTable, fromPage, body, onBusy } = options;
   const post = readPost(postedBody, options);
+  // `last` is the message to send (u2), and `earlier` are those before it (u1 a1). If the user edits an old message,
+  // `later` has the rows that have followed it.
   const { earlier, last, later } = post;
   return {
     chatId: postedBody.id,
@@ -33,9 +35,12 @@ export function requestOf(nodes, postedBody, options) {
     shown: [postedBody.posted ?? earlier].flat().filter(isMessage),
     endIn: fromPage ? (logged) => endInLog(logged, earlier) : undefined,
     // `oldChat` returns the messages that an empty thread imports. With `fromTable`, `edit` imports them instead.
+    // `checked` throws for an invalid message. `checkedLast` drops what an untrusted sender has written into a reply.
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast(post, trusted)],
-    // Gets the log's conversation as UI messages, and returns the one that the thread shall have.
+    // Gets the log's conversation as UI messages, and returns the one that the thread shall have. `rewrite` computes
+    // the input of a run that would change the log to a given conversation.
     async edit(logged, thread, rewrite) {
+      // This throws if the last message reuses an id, or has a decision that the sender may not make.
       checkAgainstLog(post, logged, thread, trusted);
       if (!fromTable) return logged;
 
@@ -55,6 +60,8 @@ export function requestOf(nodes, postedBody, options) {
       }
       checked([...missing.values()]);
       const mayBranch = !usesQueue(thread, onBusy);
+      // `withRows` returns `kept` and `last`, with the missing rows merged in. A row before a logged message needs a
+      // new branch, because the log is append-only.
       return withRows(rewrite, { kept, rows: earlier, missing, last: checkedLast(post, trusted), body, mayBranch });
     },
   };

@@ -31,6 +31,7 @@ export class ChunkJoiner {
    * @param {Json} chunk
    */
   add({ candidates, ...envelope }) {
+    // `overlay` copies fields into its first argument. A null replaces no earlier value.
     overlay(this.#envelope, envelope);
     return objectsIn(candidates).flatMap((candidate) => this.#addCandidate(candidate));
   }

@@ -50,7 +50,8 @@ class Claims:
     ) -> None:
         """`fields` are those that all claims have.
 
-        `works_on` says whether this host still works on a run at an epoch. `above_chars` is that of `Summarize`.
+        `works_on` says whether this host still works on a run at an epoch. `above_chars` is set if the host summarizes:
+        a conversation with more characters gets a summary before the agent starts.
         """
         self._works_on = works_on
         self._nodes, self._levels, self._fields = nodes, levels, fields
@@ -124,6 +125,7 @@ class Claims:
             token = _NO_TOKEN if still_held else confirmation
             response = await self._post(key, count, 0.0, retry_timeout, token)
         shared_fields = {name: response.get(name) for name in _FIELDS_FOR_EACH_RUN}
+        # The leases began at least this long after the first request. `serve` counts their time from there.
         waited_for_lease = int((sent - began) * 1000) + (response.get("waitedMs") or 0)
         shared_fields |= {"waitedMs": waited_for_lease, "instance": self._instance}
         return cast(list[LeasedRun], [run | shared_fields for run in response["runs"]])

@@ -82,6 +82,7 @@ class HeldRun:
         self.context = Context()
         """The context in which the agent was called."""
         self.functions = RunningFunctions()
+        """The calls of user code that still run. They can have effects even after a timeout or a cancel."""
         self.probe = CrashProbe()  # hooks that do nothing, unless a crash test replaces them
         self.replaced: HeldRun | None = None
         """The same run with an older lease of this process. Its work must end first."""

@@ -5,7 +5,8 @@ agent then gets a StepFailed that is built from that record (`error_of`), so it 
 
 That error can propagate, and fail an outer step or the whole run. Their records must name the original failure. So
 this module tags exceptions with hidden attributes, and later searches the chain of causes for these tags.
-In this file, a "stored cause" is an exception as JSON: see `_exception_codec.py`.
+In this file, a "stored cause" is an exception as JSON: see `_exception_codec.py`. A PublicError is an error whose code
+and message the readers of the run may see.
 """
 
 import traceback
@@ -111,6 +112,7 @@ def public_error_in(error: BaseException) -> JsonObject | None:
 
 def too_large_message_in(error: BaseException) -> str | None:
     """Returns runlog's own error message, if runlog has rejected a value as too large, also in a step or a child."""
+    # `cause_of` sets `refusal` only for a RunlogError with the code `too_large`.
     return (_cause_of_step_in(error) or cause_of(error)).get("refusal")
 
 

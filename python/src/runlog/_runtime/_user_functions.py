@@ -59,7 +59,7 @@ async def run_attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     try:
         # While the work runs, it is the current attempt, a crash test can see it, and it counts as a running function.
         with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
-            return await contain_exits(work())
+            return await contain_exits(work())  # wraps a failure such as SystemExit in an Exception
     except asyncio.CancelledError as error:
         # Pass a real cancel on. If the task's cancel count is unchanged, the function has raised the error by itself.
         # Python 3.10 may have no count (None). Then each cancel counts as real.
@@ -76,7 +76,7 @@ async def run_detached(
     After `timeout`, it cuts the attempt off and raises the attempt's `timeout`. After a cancel, the work has a moment
     for its cleanup.
     """
-    attempt.is_detached = True
+    attempt.is_detached = True  # the steps inside it then get tasks of their own, too
     task = asyncio.create_task(run_attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
     with open_steps.running(attempt.name, attempt, task):

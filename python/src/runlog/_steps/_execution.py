@@ -92,6 +92,7 @@ class Execution:
         self.scopes = Scopes(held_run, writer, journal, self.fatal)
         self.scopes.agent.on_replayed = self._warn_if_replay_was_slow
         self.open_steps = OpenSteps(held_run)
+        """Tracks the steps in progress, and rejects calls of steps that come too late."""
         self.provisional_texts = ProvisionalTexts(writer)
         """The streamed texts that must be withdrawn if the run fails."""
         self.drain_gate = DrainGate(held_run)
@@ -102,6 +103,7 @@ class Execution:
         self.wait_requests = WaitRequests(nodes, levels, held_run)
         self.waits = Waits(self.wait_requests, held_run, self.drain_gate, replayed_steps=len(journal.attempt_counts))
         self.inbox_lock = asyncio.Lock()
+        """Lets only one inbox step at a time take the queued messages."""
         self.race_tasks: set[asyncio.Task[Any]] = set()
         """The tasks that races have started. They end with the run."""
         self.tasks_around_step: dict[str, tuple[asyncio.Future[Any], ...]] = {}

@@ -74,6 +74,7 @@ class _FunctionStep(StepCall):
         return ResultCodec(self._fn, exact=self._options.is_exact)
 
     async def _produce(self, begin: JsonObject) -> Any:
+        """Runs attempts until one stores an outcome. `StepCall` calls this with the first `begin` record."""
         execution = self.execution
         while True:
             await self._wait_for_backoff()
@@ -106,7 +107,7 @@ class _FunctionStep(StepCall):
         except BaseException as error:
             if isinstance(error, Exception) and self._is_outcome(error):
                 return _AttemptEnd(await self._store_error(recorder, attempt, error), error)
-            attempt.abandon()
+            attempt.abandon()  # it gets no outcome, so this withdraws the messages that it has streamed
             raise
         try:
             codec = self._codec if self._options.keeps_types else None
@@ -146,7 +147,7 @@ class _FunctionStep(StepCall):
             return await recorder.store_failure(unstored_fields(error))
         if self._may_retry(attempt, error):
             return await recorder.store_retry(error, self._options.backoff, self._options.timeout)
-        if attempt.timeout:
+        if attempt.timeout:  # the TimeoutError, if the attempt has timed out
             return await recorder.store_failure(timeout_fields(attempt.timeout, repeat=self._repeat))
         return await recorder.store_failure(error_fields(error, self.execution.held_run.run_id))
 

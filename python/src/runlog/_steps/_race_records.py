@@ -59,7 +59,10 @@ class WinnerStep:
 
 
 def store_losses(execution: Execution, losers: set[Racer], started_by_race: list[Racer]) -> None:
-    """Stores a `lost` record for each open step that runs in a losing branch. A `Racer` is the task of a branch."""
+    """Stores a `lost` record for each open step that runs in a losing branch.
+
+    A `Racer` is the task of a branch. `started_by_race` has those that the race itself has created.
+    """
     order = execution.scopes.order()
     winning_step = order.last_outcome  # `a` in the example: its result is the last that the code has got
     if not winning_step or order.has_unreplayed_steps:  # a replay stores nothing

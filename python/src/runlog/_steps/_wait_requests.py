@@ -48,7 +48,10 @@ class WaitRequests:
         raise asyncio.CancelledError
 
     async def create_children(self, calls: Sequence[JsonObject]) -> list[JsonObject]:
-        """Creates the child of each call, unless it exists. It returns the states of the calls."""
+        """Creates the child of each call, unless it exists.
+
+        It returns the state of each call: its `key`, whether it has `ended`, and if so, how.
+        """
         return [state for group in _groups(calls) for state in await self._create(group)]
 
     async def read_inbox(self) -> JsonObject:

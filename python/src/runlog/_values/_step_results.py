@@ -8,6 +8,9 @@ The record has the value as JSON, and a *shape* with the types that JSON loses.
     {1: (2, 3)}, which `json.dumps` changes          none     {"1": [2, 3]}, the *JSON form*
 
 Programs rely on the JSON form in the last row. `_shape_despite_json_form` has the exceptions.
+
+`Splitter.split` takes a value apart into JSON and its full shape, and `join` puts the two together again. A shape has
+only the names of classes. `join` finds the classes in `Splitter.classes`, or raises LookupError.
 """
 
 import functools

@@ -55,6 +55,7 @@ class ToolResult(NamedTuple):
     """A text or a list of parts, in the form of the provider."""
     has_failed: bool = False
     name: object = None
+    """The name of the tool. Only Gemini's results have it."""
 
 
 ConversationEntry = UserMessage | ModelMessage | ToolResult
@@ -82,7 +83,9 @@ class ApiFormat(ABC):
     """
 
     name: ClassVar[str]
+    """Names the format in step records and error messages, such as "chat"."""
     provider: ClassVar[str]
+    """Names the provider in the token usage, such as "openai"."""
     delta_patterns: ClassVar[DeltaPatterns]
     """Describes the deltas of a stream, so that consecutive ones can be merged for the step record."""
     has_event_names: ClassVar[bool] = False

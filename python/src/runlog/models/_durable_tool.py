@@ -97,7 +97,7 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
     if not name:
         raise TypeError("durable_tool needs the option `name` for a function without one")
     tool = _Tool(fn, name, options)
-    durable_tool_names.add(name)
+    durable_tool_names.add(name)  # the code that reads a model's reply learns from this which calls get a step
 
     @functools.wraps(fn)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
@@ -119,6 +119,7 @@ def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
         invocation = tool.invocation_with(arguments, named)
         in_thread = functools.partial(call, lambda _: tool.call(arguments, named))  # `call` runs it in a worker thread
         work = tool.perform(run._execution, invocation, in_thread)
+        # This blocks the caller's thread. In the host's event loop, it fails the run instead, with these two texts.
         return wait_for(run, work, f"The synchronous tool {name}", "Make it async")
 
     return asynchronous if inspect.iscoroutinefunction(fn) else blocking

@@ -25,18 +25,19 @@ from ._tool_output_codec import decoded, encoded
 
 
 def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:
-    """Returns copies of some guardrails, whose functions run as steps."""
+    """Returns copies of some guardrails, whose functions run as steps. `invocation` is one call of `Runner`."""
     return [_durable(invocation, guardrail) for guardrail in guardrails or ()]
 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
-    if invocation.is_durable(guardrail.guardrail_function):
+    if invocation.is_durable(guardrail.guardrail_function):  # `mark_durable` below has marked it as wrapped
         return guardrail
     label = guardrail.get_name()
 
     async def check(*arguments: Any) -> Any:
         output = await _Check(invocation, guardrail, label, arguments).perform()
-        # Readers get the first reply of the top-level agent only after all its input guardrails have passed.
+        # Readers get the first reply of the top-level agent only after all its input guardrails have passed. Only that
+        # agent has `delayed_events`, which holds the reply back.
         if isinstance(guardrail, InputGuardrail) and invocation.delayed_events and not output.tripwire_triggered:
             invocation.delayed_events.input_gate.record_pass()
         return output
@@ -57,7 +58,7 @@ class _Check:
         self._step_name = f"%guardrail:{escape(label)}"  # no step of the user can begin like that: `%` is escaped
         if not self._is_of_agent:
             self._step_name += f":{escape(self._sdk_context.tool_call_id)}"
-        self._outputs_on_this_host: list[Any] = []
+        self._outputs_on_this_host: list[Any] = []  # the guardrail's own output, or empty if the step is replayed
 
     async def perform(self) -> Any:
         """Runs or replays the guardrail, and returns its output for the SDK."""

@@ -21,7 +21,7 @@ from .._cluster._connections import Connections
 from .._cluster._http import Request
 from .._durations import seconds_of
 
-LONGEST_SKIP = 400 * 86_400
+LONGEST_SKIP = 400 * 86_400  # in seconds
 _HINT = "Put runlog on the PATH, or name the program in RUNLOG_BINARY. `make build` in a clone of runlog builds it"
 
 

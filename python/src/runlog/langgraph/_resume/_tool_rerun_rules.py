@@ -35,7 +35,10 @@ class StartedCall:
     answers: Decisions | None = None
     """The decisions of the run with the last attempt, by interrupt id, if they are known."""
     call: str | None = None
-    """The *call key* of the last attempt: `NAMESPACE CALL_ID CHECKSUM COUNT`. Older versions have not stored it."""
+    """The *call key* of the last attempt, which identifies a call across runs: `NAMESPACE CALL_ID CHECKSUM COUNT`.
+
+    Older versions have not stored it.
+    """
     result: StoredValue | None = None
     """What the last attempt has given the graph. None if it has given nothing, for example because it was cut off."""
     error: str | None = None
@@ -57,6 +60,7 @@ class StartedCall:
         has_interrupts = bool(interrupt_ids)
         has_same_decisions = has_interrupts and are_equal(old, new)
 
+        # A tool that must not repeat needs an explicit denial. For any other, each form of no counts.
         was_denied = has_interrupts and all(forbids_effect(decision, repeat=repeat) for decision in old)
         if was_denied:
             # The tool has done nothing. But after the same denial, its old result still holds.
@@ -67,6 +71,7 @@ class StartedCall:
         # The tool may have acted, but it has no result, and it is allowed to repeat.
         if has_same_decisions:
             return True
+        # The tool's own interrupts have the id that `interrupt_id` derives from its call key.
         if has_interrupts and interrupt_id(call_key) not in interrupt_ids:
             return True  # not the tool but a graph inside it has raised them, and that decides about its own calls
         if self.has_graph:

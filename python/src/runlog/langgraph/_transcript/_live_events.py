@@ -12,7 +12,7 @@ The checkpointer then gets the end of the reply and its tool calls from `updates
 writes. If the model or the node fails instead, the text is withdrawn.
 
 Each `run_id` is LangChain's id of a model call, a tool or a node, and not that of a runlog run. A *namespace* is the
-path of a running node, such as `outer:TASK_ID|agent:TASK_ID`.
+path of a running node, such as `outer:TASK_ID|agent:TASK_ID`. A graph *has a chat* if its state has `messages`.
 """
 
 import threading
@@ -41,7 +41,7 @@ _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_a
 class LiveEvents(BaseCallbackHandler):
     """The handler for one call of `invoke`. Synchronous nodes call it from their threads."""
 
-    run_inline = True
+    run_inline = True  # LangChain then calls the handler directly, and not in a thread pool
 
     def __init__(
         self,
@@ -104,10 +104,11 @@ class LiveEvents(BaseCallbackHandler):
         generation = next((generation for choices in response.generations for generation in choices), None)
         if not isinstance(generation, ChatGeneration):
             return
-        ensure_call_ids(generation.message)
+        ensure_call_ids(generation.message)  # changes the message: each tool call gets an id of its own
         if reply := self._replies.get(run_id):
             reply.id_in_graph = generation.message.id
         elif self._subgraphs.has_chat:  # the reply has not streamed to readers
+            # Keep it out of the transcript, together with the results of its tool calls.
             self.updates.hide(self._hidden_calls.pop(run_id, ""), generation.message)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:

@@ -25,6 +25,7 @@ class Correction(NamedTuple):
     id: str
     """Its id in the graph."""
     before: VisibleMessage
+    """What readers have seen of it: its role, its text and its tool calls."""
     later: int
     """How many messages with the same content follow it. This tells equal messages apart."""
     after: VisibleMessage | None
@@ -61,6 +62,7 @@ def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> 
         message for message in reversed(transcript) if message["role"] == before.role and _is_same(message, before)
     ]
     if correction.is_of_subagent:
+        # `writing_run_of` returns None unless this run has written the message.
         found = [message for message in found if is_from_subagent(message) and writing_run_of(message, [run_id])]
     return found[correction.later] if correction.later < len(found) else None
 

@@ -1,7 +1,7 @@
 """Computes digests of what Anthropic signs a thinking block with: the system prompt, the tools and earlier messages.
 
-They are stored with the thinking, so that a later run can tell whether its prompt has changed. The JavaScript package
-computes the same digests.
+They are stored with the thinking, so that a later run can tell whether its prompt has changed. Anthropic would then
+reject that thinking. The JavaScript package computes the same digests.
 """
 
 import hashlib
@@ -39,6 +39,7 @@ def blocks_with_digests(messages: Any) -> Iterator[tuple[JsonObject, str]]:
         sources = [part["source"] for part in objects_in(content) if "source" in part]
         tool_result = [text_of(content), sources, bool(block.get("is_error"))]
         signed_values = [block.get(name) for name in _SIGNED_FIELDS]
+        # `signature` belongs to a thinking block, and `data` to a redacted one.
         whole = _digest(whole, [*signed_values, *tool_result, block.get("signature"), block.get("data")])
         if not is_thinking(block):
             up_to_last_non_thinking = whole
