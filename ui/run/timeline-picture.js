@@ -30,6 +30,7 @@ export const axisHeight = 18;
 export function drawPicture(outline, tools, steps, earlierCalls, until, width) {
   const scale = new Scale(outline.activity, until, width);
   const stepRows = arrangeSteps(steps, scale, scale.to);
+  // A tool call that has a step is drawn as that step. Only the other calls get bars of their own.
   const inSteps = new Set(steps.map((s) => s.toolCallId));
   const rows = arrangeCalls(
     tools.filter((t) => !inSteps.has(t.toolCallId)),
@@ -99,7 +100,7 @@ function messageBars(outline, scale) {
 /**
  * Draws a time without events. It has a label only if it is wide enough for one.
  * @param {import("./timeline-scale.js").Period} s
- * @param {string | undefined} waitsFor
+ * @param {string | undefined} waitsFor what the run has waited for, if its host had released it for that
  * @param {number} floor
  */
 function silenceBand(s, waitsFor, floor) {

@@ -1,3 +1,5 @@
+// Renders plain text, Markdown, the output of tools and JSON, and cuts texts that are too long to show.
+//
 // Texts of agents, tools and users are not trusted. Only this file turns text into markup, and all of it goes through
 // DOMPurify. The Content-Security-Policy of the web UI is a second barrier.
 import { html } from "../libraries/lit-html/lit-html.js";

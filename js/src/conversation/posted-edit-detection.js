@@ -18,7 +18,7 @@ import { returnPointIfShown } from "./posted-turn-removal.js";
  * @template {Version} V a branch, with its messages in `logged`
  * @param {List} list
  * @param {ThreadState<V>} state `newest` is the thread's current branch. `edited` has the logged messages after changes
- *   that the app has made itself, as with `setMessages`
+ *   that the app has made itself, as with `setMessages`. `isDeleted` says that the thread is empty after a deletion
  * @param {Rules} rules
  */
 export function cutOf(list, state, rules) {
@@ -51,6 +51,7 @@ function returnPointOf(list, state, { removesTurns }) {
   // The third rule, "ifShown", has to guess. That is needless if the id of a message tells where the edit is.
   const isLocatedById =
     hasMessage(newest.logged, list.sending.at(-1)?.id) || editIndexIn(newest.logged, list) !== undefined;
+  // The guess is that the user has removed the missing turns only if this tab has received them.
   return isLocatedById ? undefined : returnPointIfShown(list, state);
 }
 

@@ -38,7 +38,7 @@ export async function recordRun(nodes, heldRun, steps, agent, options) {
     if (hasReturnedValue) void steps.ready(); // this sets `steps.used`, as the call of a step does
     if (steps.used) return await endRunWithSteps(heldRun, steps, resultUnlessHalted, options.result);
   } catch (error) {
-    // The work has stopped, for example after a cancel or a lost lease.
+    // The work has stopped, for example after a cancel or a lost lease. So no further step may begin.
     steps.forbid();
     closeUnreadSource(agentResult);
     // Settles when the agent's code can have no further effect.

@@ -57,6 +57,7 @@ export async function replayReadOnly(log, agent, run, { signal, declared }, befo
     const inputs = await inputsOf(nodes, heldRun, input, declared);
     const context = {
       takenOver: true,
+      // `completed` adds the results of the tools of earlier runs.
       messages: await steps.completed(messages),
       callerRunId: tenant.inProgram(run.callerRunId),
       callerStatus: run.callerStatus,
@@ -103,7 +104,8 @@ function stopAtEndOfRecords(heldRun, steps) {
  * @returns {ReplayResult}
  */
 function problemsOf(runId, run, { missing, reordered }, error) {
-  // A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
+  // "context_lost" says that a tool's changes of the context object cannot be restored, as after a parallel tool was
+  // cut off. A tool without a result seems to be cut off. But if a host holds the run, the tool is still running there.
   const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held";
   return {
     diverged: missing && !toolStillRuns ? { runId, step: missing, message: messageOf(missing, error) } : undefined,

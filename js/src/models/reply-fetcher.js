@@ -44,7 +44,8 @@ export class ReplyFetcher {
   /**
    * Makes one attempt, and returns the reply in the form for the step record. It fails with a ModelError.
    * @param {Attempt} attempt
-   * @param {PromptDigests} digests
+   * @param {PromptDigests} digests hashes of the request's tool results (`results`) and, for Anthropic, of its
+   *   system prompt and tools (`setup`)
    */
   async fetch(attempt, digests) {
     const { steps, request, settings, library } = this.#context;
@@ -110,6 +111,7 @@ export class ReplyFetcher {
     // OpenAI can reply in the background. There is nothing to emit yet: a later poll brings the reply.
     if (isUnfinished(request, reply.body)) {
       const background = { id: body.id, model, isSilent };
+      // A poll names only the reply's id, and finds these facts by it.
       backgroundsOf(steps).set(body.id, background);
       return { ...reply, background };
     }
@@ -166,6 +168,7 @@ export class ReplyFetcher {
    */
   #completeReply(reply, attempt, digests) {
     const headers = this.#context.library.streamHeaders ?? reply.headers; // those of attempt 1 in the example
+    // Anthropic rejects a reply's signed thinking under another setup. `signedWith` lets later code detect that.
     const complete = { ...reply, headers, signedWith: digests.setup, ...attempt.mark };
     // The round trip through JSON gives this host the same value as a later host reads.
     return JSON.parse(JSON.stringify(complete));

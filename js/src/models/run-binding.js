@@ -4,6 +4,8 @@
 // The context can be wrong. Say the runs of Ann and Bob share a queue, which begins Bob's job in the context of Ann's
 // job that has just ended. Bob's reply would go into Ann's conversation. So a program can *bind* a function to its run,
 // with `fetchFor` or `bindToRun`, and gets a warning if it may need to.
+//
+// `isInTool` tells whether the scope that was found is inside a tool.
 import { optionError } from "../options/value-checks.js";
 import { currentMarks, withContext, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agent-registry.js";

@@ -22,7 +22,7 @@
  * @property {boolean} hasResult
  * @property {number} callIndex the index of its call among the entries
  * @property {boolean} isCalled whether this host has called it. The replay sets this flag and the next two
- * @property {boolean} isHandedOver whether the replay has passed its result
+ * @property {boolean} isHandedOver whether the replay has reached its result, and released it to the code
  * @property {boolean} mayBeFromCallback whether a callback of a streaming step may have called it
  *
  * @typedef {Object} Entry the call or the result of a step

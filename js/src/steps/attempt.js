@@ -135,7 +135,7 @@ export class Attempt {
     // The field `told` marks a record with instructions, and names the step that has sent them.
     const event = serializeEvent(stepRecord({ told: this.#name, digest: hash, ...newInstructions }));
     this.#storedInstructions.add(hash);
-    // The event has a source of its own, so that a rejection does not fail this attempt.
+    // The outbox sets `refused` on the `source` of a rejected event. With a dummy source, this attempt does not fail.
     this.#outbox.stream({ event, source: {} });
   }
 

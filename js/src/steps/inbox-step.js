@@ -45,9 +45,11 @@ export class InboxStep {
 
       // `take` returns an empty list if nothing is queued, and undefined if it has left messages in the queue.
       const isAwaitedByNobody = inputs === undefined;
+      // `hasChanged` says that the audience may have changed its mind since `take` has asked it.
       const mayBeAwaitedAgain = audience?.hasChanged;
       if (isAwaitedByNobody && mayBeAwaitedAgain) continue;
       const end = await (isAwaitedByNobody ? this.#waitUntilAwaited(task, until) : this.#waitForMessage(task, until));
+      // `end.message` is set if a message or `wake` has ended the wait.
       const isDeadline = !end.message;
       if (isDeadline) break;
     }
@@ -55,6 +57,7 @@ export class InboxStep {
     // The inbox has taken nothing. Once `isDecided` is set, the empty result counts even if the signal aborts.
     task.isDecided = !isAborted(task);
     if (task.isDecided) return this.#storeOutcome(task, { value: [] });
+    // The signal has aborted. Store that the step was cancelled, and reject with the signal's reason.
     scope.throwIfStopped();
     await outbox.join(serializeEvent(stepRecord({ cancelled: name })));
     throw task.awaited?.signal?.reason;
@@ -65,6 +68,7 @@ export class InboxStep {
    * @param {number} until
    */
   #waitForMessage(task, until) {
+    // Remove the wake-up that `#waitUntilAwaited` may have set. `onChange` is called when `hasChanged` is set.
     if (task.audience) task.audience.onChange = () => {};
     return this.#parts.waits.wait(task, { until, message: true });
   }
@@ -82,7 +86,10 @@ export class InboxStep {
   }
 }
 
-/** @param {Task} task */
+/**
+ * `awaited` has what the step waits for, with the AbortSignal that the agent has passed.
+ * @param {Task} task
+ */
 const isAborted = ({ awaited }) => awaited?.signal?.aborted;
 
 /**

@@ -30,7 +30,7 @@ export class ToolCalls {
    */
   #wrapped = new WeakSet();
   /**
-   * The calls whose result is in the log.
+   * The calls whose result is in the log. invoke-state.js updates this, too, and does not store these results again.
    * @type {Set<string>}
    */
   idsWithResult = new Set();
@@ -45,7 +45,7 @@ export class ToolCalls {
    * @type {(toolCallId: string, toolName: string) => boolean}
    */
   isApproved = () => true;
-  /** Whether this host has run a tool. */
+  /** Whether this host has run a tool. invoke-state.js learns from it that the replay is over. */
   hasRun = false;
   /** Tracks the context object, in which tools can keep values for later tools. */
   context = new ChangeTracker();

@@ -42,6 +42,7 @@ export async function invoke(run, chat, given) {
   const scope = scopeOf(run);
   checkArguments(chat, options, given);
   const loop = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
+  // `loop` runs the steps. `state` has the durable model and tools, which `state.options` passes to `chat`.
   const state = new InvokeState(loop, continuesEarlierWork(run), options, noRepeat);
   await scope.ready();
 
@@ -51,16 +52,20 @@ export async function invoke(run, chat, given) {
   const execution = /** @type {Steps} */ (/** @type {any} */ (run)[stepsSymbol]);
   const history = withIdsOfBranch(withoutOverruledDenials(await execution.approved.historyOf(run), runId));
   scope.restoreEarlier(state.tools.context); // what the tools of earlier runs have put into the context object
+  // From here on, a tool that needs an approval runs only if a person who may approve it has done so.
   state.restrictApprovals(needsOf("approvalsNeed", approvalsNeed), history.interrupts, runId);
 
   // Find the approved calls, and deny those that were passed over.
   const approved = await approvedCallsOf(execution, history, runId, options);
+  // If an earlier `invoke` of this run has executed one of these calls, the loop reuses its outcome.
   loop.approvedIds = new Set(approved.map(({ interrupt }) => idInChatOf(interrupt)));
   const passedOver = usesHistory ? passedOverInterrupts(history) : [];
   const decidedCalls = interruptedCalls(
     history.interrupts.filter((entry) => entry.byRunId === runId || passedOver.includes(entry)),
   );
+  // A new tool call must not get one of these ids, or an old decision could apply to it.
   state.model.takenIds = takenCallIds(history);
+  // `deny` stores each denial as a step, and returns the result events.
   const denials = await state.deny(passedOver.map(({ interrupt }) => interrupt.toolCallId));
   history.messages = withResults(history.messages, denials);
 
@@ -83,6 +88,7 @@ export async function invoke(run, chat, given) {
 
   // `chat` must execute the approved calls whose decisions it gets, with the arguments that an approver has edited.
   const resumed = approved.filter((call) => decisionOn(call, resume.decisions));
+  // The run fails at its end if `chat` has silently skipped one. The tracker tells it which calls `chat` has handled.
   const tracker = trackApprovedCalls(execution.approved, approved, resumed, options.tools);
   state.tools.edits = approverEdits(resumed, resume.decisions, history.messages);
 
@@ -103,8 +109,10 @@ export async function invoke(run, chat, given) {
     });
   // The loop works between its steps, so the host must not release the run as one that only waits.
   const allowRelease = scope.keepRun();
+  // The program's own controller ends the loop, too.
   loop.endWith(options.abortController?.signal);
   try {
+    // `follow` reads the chat to its end, and returns the model's text.
     const text = await loop.run(() => state.follow(startChat));
     tracker.onChatEnd();
     return text;

@@ -109,7 +109,8 @@ async function tryPoints(runTrial, concurrency, status) {
 }
 
 /**
- * Throws unless a trial without a crash ends with the expected status.
+ * Throws unless a trial without a crash ends with the expected status. `last` is the newest run in the agent's thread,
+ * and `who` names a run in messages. It is empty for the first run.
  * @param {Outcome["report"]} report
  * @param {string | undefined} status
  */

@@ -2,6 +2,9 @@
 
 It checks the arguments of each call, and leaves the work to other modules. A *level* is the version of the features
 that all nodes of a cluster have, so a newer call first requires its level.
+
+A client can belong to a *tenant*, whose name begins each id in the cluster. `in_cluster` and `sent` add that prefix to
+the ids in a request. `in_program` and `received` remove it from those in a response.
 """
 
 import asyncio
@@ -633,6 +636,7 @@ class Client:
         agent = agent_of_id(run_id) if agent is None else agent
         run = await read_completed(self._nodes, self._tenant.in_cluster(run_id), name_of_agent(agent))
         result = read_typed_result(run.get("result"), agent)
+        # JSON does not say which optional fields of a pydantic model the agent has left unset. Read that separately.
         if isinstance(agent, TypedAgent) and can_have_unset(result):
             restore_unset(result, await read_unset_of_result(self._nodes, run))
         return result

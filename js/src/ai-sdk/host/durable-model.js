@@ -154,6 +154,8 @@ class ModelCall {
       abortSignal,
     );
     const reader = stream.getReader();
+    // The recorder writes the reply to the log, and `add` returns each part as the SDK must get it. New tool calls must
+    // not have the `takenIds`: those of earlier calls without a result.
     const recorder = new ReplyRecorder(attempt, this.#loop.tools, this.#loop.takenIds);
     this.#openSdkStream(response, (reason) => reader.cancel(reason).catch(() => {}));
     try {

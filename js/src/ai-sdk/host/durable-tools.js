@@ -36,7 +36,7 @@ export function durableTool(loop, name, tool, repeat) {
     // Unless the SDK has timeouts for single tools, its signal aborts only when the whole loop must end.
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
 
-    // This run may have executed an approved call already.
+    // The agent or an earlier `invoke` of this run may have executed an approved call already.
     const earlierOutcome = steps.reuse(toolCallId);
     if (earlierOutcome) return earlierOutcome.then(({ output }) => output, rethrowAsRecorded);
 

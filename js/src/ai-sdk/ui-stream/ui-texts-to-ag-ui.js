@@ -1,7 +1,8 @@
 // Translates the texts and the reasoning in the AI SDK's UI message stream into AG-UI events. For example, the chunks
 // `text-start`, `text-delta` and `text-end` become TEXT_MESSAGE_START, TEXT_MESSAGE_CONTENT and TEXT_MESSAGE_END.
 //
-// A "step" is here the SDK's word for one model call.
+// A "step" is here the SDK's word for one model call. The SDK can discard the current step with a `reset-step` chunk,
+// which leads to `withdrawStep`.
 import { withdrawal } from "../../events.js";
 import { metadataOf } from "../messages/event-metadata.js";
 

@@ -260,6 +260,7 @@ class Nodes:
                 Request("GET", url, path, [(b"Accept", b"text/event-stream")], b"", _EVENTS_READ_TIMEOUT)
             )
         if response is not None and response.has_events:
+            # From now on, the detector does not take the errors of a proxy for a wrong address.
             self.rejection_detector.has_reached_node = True
         try:
             with suppress(NoAnswer):

@@ -31,7 +31,7 @@ class StoredChanges(NamedTuple):
 
     @property
     def writer(self) -> str:
-        """Names the author of the changes in an error message."""
+        """Names the author of the changes in an error message. A checkpoint has no single tool, so it is `chat`."""
         return f"tool {self.stored['tool']} of run {self.run_id}" if "tool" in self.stored else "chat"
 
 

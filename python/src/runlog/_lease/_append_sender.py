@@ -159,6 +159,7 @@ class AppendSender:
 
     def _confirm(self, result: AppendResult, sent_at: float) -> None:
         self._next_sequence()
+        # A stored append proves that this host still has the lease. Its result also says if the run was cancelled.
         self._held_run.confirm_lease(sent_at)
         self._held_run.stop_if_cancelled(result)
 

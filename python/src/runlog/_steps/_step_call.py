@@ -8,6 +8,8 @@ tool that must not repeat. `StepCall.finish` looks at what has happened before:
     an earlier run with the same approval has stored it         copies it into this run
     an attempt has begun, and a crash has cut it off            stores that the step was interrupted
     nothing                                                     lets the subclass produce the outcome
+
+A *fatal* error (`execution.fatal`) fails the run even if the agent catches it. `fatal.check()` raises it, if it is set.
 """
 
 import asyncio
@@ -110,6 +112,7 @@ class StepCall(ABC):
         """Returns the step of an earlier run whose outcome also counts for this one."""
         journal = self.execution.journal
         if self._call_id is not None:
+            # The attempts and inner steps of the earlier run's tool then count as this run's.
             return journal.continue_earlier_tool(self._call_id, self.name)
         # A step that may repeat simply runs again.
         return None if self._repeat else journal.earlier_steps.function_steps.get(self.name)
@@ -122,6 +125,7 @@ class StepCall(ABC):
         can number their records (`turn`), and they return in that order.
         """
         journal = self.execution.journal
+        # Take the step out of the order, so that the replay does not wait for it.
         self.order.forget(self.name)
         if journal.has_turns:
             await self.order.optional_result(journal.finished[self.name].get("turn", 0))
@@ -144,6 +148,7 @@ class StepCall(ABC):
 
     async def _store_earlier_outcome(self, begin: JsonObject, outcome: JsonObject) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
+        # `with_host` adds the host's name to the first `begin` record that this host stores.
         await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
         await self.order.new_result(self.name)
         return self._replay_outcome(outcome)
@@ -206,6 +211,7 @@ class StepCall(ABC):
             return await self.finish()
         except RunlogError as error:
             if error is execution.fatal.error:
+                # The enclosing steps then raise it, too, even if their functions catch it.
                 execution.fail(error)
             raise
         except asyncio.CancelledError as error:
@@ -216,6 +222,7 @@ class StepCall(ABC):
     def _record_cancel(self) -> None:
         """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
         journal = self.execution.journal
+        # `order.cancel` returns the record to store, or None if none is needed, as when the log has the step's end.
         cancel = None if journal.is_optional(self.name) else self.order.cancel(self.name)
         if cancel:
             self.execution.writer.stream(step_record(cancel | self._cancel_fields()))

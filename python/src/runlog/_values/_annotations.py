@@ -56,6 +56,7 @@ def from_json(data: Any, annotation: Any, location: Location, arguments: Argumen
 
 
 def _target_of(annotation: Any, location: Location, arguments: Arguments) -> _Target:
+    # Remove what does not change the values, such as Annotated, NewType and aliases.
     annotation = unwrapped(annotation, arguments)
     return _Target(annotation, get_origin(annotation) or annotation, get_args(annotation), location, arguments)
 

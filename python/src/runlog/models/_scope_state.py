@@ -28,6 +28,7 @@ class ScopeState:
     prefix: str
     """The start of the full names of the scope's steps, such as `plan#1/`. It is empty for the agent."""
     model_step_names: StepNames
+    """Names the steps of the scope's model calls."""
     is_tool: bool
     expected_calls: list[ExpectedCall] = field(default_factory=list)
     """The tool calls of the scope's replies, the newest reply first. A call leaves when a request has its result."""

@@ -78,6 +78,7 @@ class DurableCopies:
 
     async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
         """Returns the tools of an agent, also those of MCP servers. The SDK calls this at the start of each turn."""
+        # `invocation.agent` is the user's agent that has the turn.
         original = self._invocation.agent = original_of(agent)
         if id(original) not in self._agents:  # a clone with changed fields, which `agent` has not checked
             check_agent(self._invocation, original)

@@ -1,5 +1,7 @@
 """Aligns the messages in the log (`logged`) with those in an app's old checkpointer (`stored`), by ids or by texts.
 
+Two messages are *equal* if they have the same role and text (`reads_like`).
+
 In the examples, `Q1` and `Q2` are user messages, and `A1` and `A2` are replies of the assistant.
 """
 
@@ -16,6 +18,7 @@ class Match(NamedTuple):
 
     score: int = 0
     has_reply: bool = False
+    """This flag and the next say which roles the pairs have. `_chat_overlap.py` judges a match by them."""
     has_user_input: bool = False
     logged_end: int = 0
     """The position in `logged` after the last paired message."""

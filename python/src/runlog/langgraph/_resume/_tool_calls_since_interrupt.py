@@ -49,7 +49,10 @@ class StartedCalls:
         self._start_with(at_interrupt.effects)
 
     def read(self, change: Change, decisions: Decisions, *, is_of_this_run: bool) -> None:
-        """Reads the next record, and its operations on the graph's state. `decisions` are those of its run."""
+        """Reads the next record, and its operations on the graph's state.
+
+        `decisions` are those that the record's run has brought, by the ids of their interrupts.
+        """
         if (name := name_of(change.record)).startswith("tool:"):
             self._read_step(change, name, decisions, is_of_this_run=is_of_this_run)
         for operation in change.operations:

@@ -59,6 +59,7 @@ class InvocationSaver(Saver):
         """Lets a host that shuts down wait until the writes of the running nodes are stored."""
         self.limit_counters = LimitCounters(store, name)
         """Stores the counters of LangChain's call limits."""
+        # Whether the counters are stored with a node's writes, and restored when a graph continues.
         self._handles_counters = True
 
     def begin_at(self, checkpoint_id: str | None) -> None:
@@ -81,6 +82,7 @@ class InvocationSaver(Saver):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = thread_and_namespace(config)
+        # The drain and the check of `no_repeat` learn from `opened` which graphs a new host can continue.
         self.opened.add(namespace)
         self.contexts.restore(namespace, context_of(config))
         id = self._find_checkpoint(config)
@@ -128,12 +130,15 @@ class InvocationSaver(Saver):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         _, namespace = thread_and_namespace(config)
+        # If a checkpoint follows these writes at once, their append waits briefly, so that both can share it.
         expects_checkpoint = self._is_checkpoint_next(config, task_id, task_path)
+        # A synchronous graph saves from several threads. This releases a checkpoint that waits for these writes.
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
         update = self._live_events.updates.of_writes(namespace, writes, task_id, task_path)
 
         operations = self._writes_operations(config, writes, task_id)
+        # These operations store the node's changes of the runtime context.
         operations += self.contexts.end_node(task_id, writes)
         # A correction changes a message that readers have got. It must keep the arguments of effects.
         corrections = [
@@ -150,6 +155,7 @@ class InvocationSaver(Saver):
         # Suppose that a node has got a decision, and then failed. The run gives it that decision again. So remove the
         # decision from the writes, or the node would use it for two interrupts.
         writes = [*self.stored.without_new_decisions(id, saved.pending_writes or [])]
+        # Record the messages as known to readers, so that they get no events again.
         self._live_events.updates.record_checkpoint(namespace, saved.checkpoint["channel_values"])
         for _, channel, value in writes:
             self._live_events.updates.record_writes(namespace, [(channel, value)])

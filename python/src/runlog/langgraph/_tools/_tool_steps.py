@@ -50,6 +50,7 @@ class ToolSteps:
     _contexts: RuntimeContexts
     _drain: DrainHandler
     _earlier: EarlierCalls
+    """The tool calls that failed runs have begun since the interrupt."""
     _interrupts: ToolInterrupts
     _timeout: float | None
 
@@ -65,6 +66,7 @@ class ToolSteps:
         """Returns the result that a call has got before, or runs its tool."""
         state = self._store.state
         if call.key in state.tool_results:  # the node is running again
+            # `replay` returns the result, and repeats the tool's writes to the graph's state.
             return call.replay(self._saver.load(state.tool_results[call.key]))
 
         # A failed run can have run the tool, before a person changed the decision on the call.
@@ -92,6 +94,7 @@ class ToolSteps:
 
     async def _end_as_interrupted(self, name: str, call: DurableCall) -> Result:
         result = call.error(INTERRUPTED)
+        # The call has its result now, so the next call with this id must not continue a failed run's step.
         self._earlier.forget(call.id)
         await self._records.store_without_attempt(call, result, {"step": name, "interrupted": True})
         return result
@@ -100,9 +103,11 @@ class ToolSteps:
         # A draining host stops the node here, but lets a tool finish once it has begun.
         await self._execution.wait_until_step_may_begin(lambda: self._drain.cut_off(call.namespace))
         self._drain.let_finish(call.namespace)
+        # If a failed run has begun this call, the step takes over its idempotency key, attempts and inner steps.
         self._earlier.continue_step(name, call.id)
         attempt = self._execution.new_attempt(name)
         gate, probe = self._execution.drain_gate, self._execution.held_run.probe
+        # A drain waits for the attempt while it is in the gate. The probe lets a crash test end this host at the step.
         with gate.running(attempt), probe.step(name, repeat=call.repeat, ordered=False):
             await self._records.store_begin(name, call)
             return await self._attempt(attempt, call)
@@ -135,6 +140,7 @@ class ToolSteps:
                 del self._unfinished[call.key]
             if attempt.timeout and error is attempt.timeout:
                 return call.error(failed_result(timeout_fields(attempt.timeout, repeat=call.repeat)))
+            # Withdraw the messages that the attempt has streamed.
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 check_pause(attempt.name, self._execution.journal.attempt_counts)  # warns of steps that will run again
@@ -151,6 +157,7 @@ class ToolSteps:
         run_id = self._execution.held_run.run_id
         record = {"step": attempt.name, **error_fields(error, run_id), **attempt.measures()}
         self._failures[call.key] = _Failure(call.published_id, record)
+        # The mark on the exception tells a retry of the run which step has ended the agent.
         mark_failed_step(error, run_id, attempt.name)
 
     # When the graph has ended.

@@ -4,7 +4,7 @@ For example, the transcript has the call `pay(amount=900)`. A person approves it
 `{"name": "pay", "args": {"amount": 90}}`. A correction then puts the new amount into the transcript.
 
 A correction finds its message by `before`, and replaces it with `after`. Here the two are the same, because a message
-with a call is found by the call's id and not by its arguments.
+with a call is found by its text and the call's id, and not by the call's arguments.
 """
 
 from collections.abc import Iterator, Sequence
@@ -72,4 +72,5 @@ def _newest_call(transcript: list[JsonObject], call_id: str) -> tuple[str, JsonO
 
 
 def _correction_to(message: VisibleMessage) -> Correction:
+    # `later=0` selects the newest message that fits.
     return Correction(id="", before=message, later=0, after=message)  # only a user message needs the `id`

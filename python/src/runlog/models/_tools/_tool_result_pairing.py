@@ -45,6 +45,7 @@ class ResultPairing:
         for call in _calls_in(stored, request.new_reader()):
             tracked = self._track(call)
             tracked.request_position = position  # so that the results in this request are not paired with the call
+            # The library has got the call on this host. That is not so for the calls inside skipped steps.
             tracked.is_delivered = True
 
     async def store_results(self, results: list[SentResult], *, is_silent: bool) -> None:
@@ -54,6 +55,7 @@ class ResultPairing:
         self._track_calls_of_earlier_hosts()
         await self._track_calls_of_earlier_runs()
         position = position_of(results)
+        # `sent_id` is the provider's id of a call. A call is *paired* once its result has been found.
         unpaired_provider_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
         for sent in results:
             if sent.is_after_last_reply:
@@ -119,6 +121,7 @@ def _calls_in(stored: StoredReply, parser: ApiFormat) -> list[TrackedCall]:
             name=call.name,
             fingerprint=fingerprint_of(call.name, call.arguments),
             reply_id=stored.get("messageId"),
+            # `askedAt` is the stored `position_of` the request that has got this reply.
             request_position=stored.get("askedAt"),
         )
         for log_id, call in stored_calls_in(parser, stored)

@@ -35,7 +35,7 @@ async def store_result(execution: Execution, call: TrackedCall, sent: SentResult
     if _has_undecided_interrupt(execution, call) or _step_will_store_result(execution, call):
         return
 
-    # The key is stored with the copy, so `published_keys` has it on later hosts, too.
+    # The key is stored with the copy, in the record's field `shown`. So `published_keys` has it on later hosts, too.
     copy_key = f"result {call.id}"
     has_result = execution.has_result_by_call_id.get(call.id)
     if not has_result and not execution.held_run.is_read_only:  # `Client.check` replays runs without writing
