@@ -46,7 +46,7 @@ export class EventList {
     this.#followMoment(offset, tail);
     const { first, top, length } = this.#scroll.renderedRows();
     const offsets = Array.from({ length }, (_, i) => this.#rows.offsetIn(first + i));
-    this.pages.want(offsets, tail);
+    this.pages.want(offsets, tail); // starts to load the missing events, and draws again when they arrive
     const hereRow = this.#rows.rowOf(offset) - 1; // the last event of the shown moment
     const footer = this.#picked ? this.#pickedEvent(this.#picked) : this.#hint(tail);
     const visibleRows = repeat(

@@ -274,7 +274,7 @@ export class HeldRun {
 
   // Phase 3: last requests.
 
-  /** The options of a last request. */
+  /** The options of a last request. An `urgent` request does not wait for one of the client's request slots. */
   get lastRequest() {
     return { signal: this.#lastRequests.signal, patienceMs: lastRequestMs, attemptMs: lastRequestMs, urgent: true };
   }
@@ -350,6 +350,7 @@ export class HeldRun {
   async awaitFunctionsBefore(status, returned) {
     const stopReading = new AbortController();
     const init = { signal: stopReading.signal, patienceMs: Infinity, urgent: true };
+    // `endWaits` lists the statuses with which the run's end starts a deferred child.
     const mayEnd = readRun(this.#nodes, this.runId, init).then((run) => {
       const startsChild = run.endWaits?.includes(status);
       return startsChild ? returned : undefined;

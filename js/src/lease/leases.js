@@ -3,7 +3,7 @@
 // lease alive.
 //
 // A serverless platform can end the incoming request that works on a run, without any notice. The run is then an
-// *orphan*: this process still lists it, but nothing works on it.
+// *orphan*: this process still lists it in `processHeldRuns`, which all its clients share, but nothing works on it.
 import { RunlogError } from "../errors.js";
 import { settlesWithin } from "../platform/timers.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
@@ -164,7 +164,7 @@ export class Leases {
   }
 
   /**
-   * Reports whether a run is an orphan.
+   * Reports whether a run is an orphan. The sign is that the timer of its renewer is overdue.
    * @param {HeldRun} heldRun
    */
   isOrphan(heldRun) {

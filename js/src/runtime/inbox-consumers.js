@@ -107,7 +107,7 @@ export class InboxConsumers {
     // `then`, `combinator` is its name, and `settlers` are the `resolve` and `reject` of its promise.
     const { chained, settlers = [], combinator } = consumer;
     if (chained?.consumers.length) return this.#reachesAgent(chained);
-    if (isSettled(consumer)) return false;
+    if (isSettled(consumer)) return false; // its race is over
     if (alwaysGetsValue(consumer)) return true;
     const isRaceOnInbox = combinator && watched === this.#inboxPromise;
     if (isRaceOnInbox) {

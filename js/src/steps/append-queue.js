@@ -5,6 +5,8 @@
 //   stream(TEXT_MESSAGE_START)    queues an append of *live events*, with the start record. The step does not wait
 //   streamText("Hel"), ("lo")     are merged, and share that append if it has not begun
 //   store(END, outcome)           is one atomic append behind it. The step waits for this one
+//
+// An append of only text is *paced*: it may wait behind the text of other runs. `stopPacing` ends that wait.
 import { stepRecord } from "../events.js";
 import { checkOneAppend, serializeEvent } from "../lease/append-size-limits.js";
 import { LiveAppend } from "./live-append.js";
@@ -12,7 +14,7 @@ import { mergeDelta, sendLiveEvents, splitIntoDeltas } from "./live-events.js";
 import { DeferredStartRecords, fitTogether } from "./start-records.js";
 /** @import { Content, LiveEvent, LiveSource } from "./live-events.js" */
 
-/** Writes the events of all steps of a run in order. Live events that wait together share an append. */
+/** The append queue: writes the events of all steps in order. Live events that wait together share an append. */
 export class Outbox {
   #heldRun;
   /**
@@ -27,6 +29,7 @@ export class Outbox {
   #openAppend;
   /** Whether this host has made a start record. */
   hasBegun = false;
+  /** The start records that are not queued yet. Those that are taken count as in flight until `markStored`. */
   #deferredStarts;
 
   /** @param {import("../lease/held-run.js").HeldRun} heldRun */

@@ -32,7 +32,7 @@ export class ApprovedCallOutcomes {
   }
 
   /**
-   * Stores the first outcome of a call.
+   * Stores the first outcome of a call. The loop or the scope that executes the call passes it here.
    * @param {string} id
    * @param {() => Promise<Execution>} outcome
    */

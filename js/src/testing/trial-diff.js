@@ -86,7 +86,7 @@ function differenceInStepResult({ step, line, value }, wanted, baseline) {
 }
 
 /**
- * Returns the keys of an effect in a form that two trials can share.
+ * Returns the keys of an effect in a form that two trials can share: sorted, and with the trial's own ids masked.
  * @param {Report} report
  * @param {string} name
  */

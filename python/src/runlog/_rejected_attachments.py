@@ -38,6 +38,7 @@ async def read_rejected(execution: Execution, messages: list[JsonObject], model:
         earlier = execution.singleton(EarlierRecords)
         detector = RejectedAttachmentDetector(messages, attachments)
         for run in await read_relevant_runs(earlier, messages, attachments, model, current_turn):
+            # Sets or clears the `rejection` of each attachment, by the outcomes of that run's model calls.
             detector.update_attachments(run)
     # Warn only until a run has succeeded with the placeholder.
     if any(attachment.rejection and attachment.rejection.successes == 0 for attachment in attachments):

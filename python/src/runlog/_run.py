@@ -115,11 +115,13 @@ class Run(Generic[RunInput]):
 
     def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
         self._execution, self._tenant = execution, tenant or Tenant()
+        # `in_program` removes the tenant's prefix from an id.
         held_run, in_program = execution.held_run, self._tenant.in_program
         self.run_id = in_program(held_run.run_id)
         self.thread_id = in_program(held_run.thread_id)
         self.epoch = held_run.epoch
         self.agent = held_run.run.get("agent") or None
+        # The stored metadata can also have this package's note on unset input fields, which the agent must not see.
         self.metadata = without_unset(held_run.metadata or {})
         leases_without_takeover = 1 + execution.journal.releases_to_wait  # the first, and one after each wait
         self.taken_over = held_run.lease_number > leases_without_takeover
@@ -196,6 +198,7 @@ class Run(Generic[RunInput]):
         `timeout` limits each attempt. `fn` is then cancelled, and the attempt fails with the code `step_timeout`, also
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
         """
+        # `escape` encodes `%`, `/` and `#`, which structure the full names of steps.
         options = self._options(repeat, None, retry, timeout)
         return await self._on_host(perform(self._execution, escape(name), fn, options))
 

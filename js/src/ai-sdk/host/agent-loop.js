@@ -27,7 +27,7 @@ import { outputMetadata } from "../messages/tool-result-metadata.js";
  */
 export class AgentLoop {
   /**
-   * The last reply of the model whose step record is stored.
+   * The last reply of the model whose step record is stored. durable-model.js sets it.
    * @type {import("./reply-recorder.js").Recorded}
    */
   lastReply = { parts: [], calls: {} };
@@ -60,12 +60,13 @@ export class AgentLoop {
   executed = new Set();
   /**
    * The ids of earlier tool calls that stay without a result. A new call must not reuse them, or it would replace the
-   * earlier call in the transcript.
+   * earlier call in the transcript. invoke.js sets them, and the recorder of each reply avoids them.
    * @type {Set<string>}
    */
   takenIds = new Set();
   /**
    * For each call whose input an approver has edited, the events that write the new input to the log. By call id.
+   * invoke.js sets them, and durable-tools.js writes them.
    * @type {Map<string, object[]>}
    */
   edits = new Map();

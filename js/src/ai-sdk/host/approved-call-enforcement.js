@@ -2,7 +2,8 @@
 // approved call exactly once, with the input that the approver saw. This file finds the approved calls of a run, and
 // makes the run fail if the AI SDK would change or skip one.
 //
-// The `tracker` (approved-call-checks.js) does the failing, so that an agent cannot go on by catching the error.
+// The `tracker` (approved-call-checks.js) does the failing, so that an agent cannot go on by catching the error. It is
+// the run's `steps.approved`.
 import { withoutOverruledDenials } from "../../conversation/overruled-denials.js";
 import { fallback } from "../../errors.js";
 import { tryParseJson } from "../../json.js";
@@ -22,10 +23,12 @@ import { markOf } from "../messages/event-metadata.js";
 export async function approvedCallsOf(run, readHistory) {
   const { runId } = run;
   const steps = /** @type {Steps} */ (run[stepsSymbol]);
+  // `resume` has the decisions that this run brings.
   const resume = await steps.decisions();
   // The host's credential can be limited to this one run. It may then not read the history.
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
+  // A failed run can have stored a denial as the result of a call that this run approves. That denial does not count.
   return steps.approved.find(
     withoutOverruledDenials(history, runId),
     { runId, resume },
@@ -43,6 +46,7 @@ export async function approvedCallsOf(run, readHistory) {
  */
 export function dueCalls(runSteps, loop, calls, options) {
   const ownMessages = [options.messages, options.prompt].find(Array.isArray) ?? [];
+  // `executions` has the outcomes of the calls that this run has executed, by their ids in the messages (`idIn`).
   const due = calls.filter((call) => !loop.scope.executions.has(idIn(ownMessages, call)));
   for (const call of due) checkGivenCall(runSteps.approved, call, ownMessages);
   return due;
@@ -56,9 +60,11 @@ export function dueCalls(runSteps, loop, calls, options) {
  * @param {any[]} messages
  */
 function checkGivenCall(tracker, call, messages) {
+  // `request` is the call's approval request. `isDue` means that the messages have its approval, but no result.
   const { request, callPart, isDue } = partsFor(messages, call);
   if (!isDue) return;
-  // Check both forms of the input (see `inputsOf`). They are compared as JSON values, as the log has them.
+  // A tool's schema can transform the input: `inputSchemaInput` is the value before that, and `input` the one after.
+  // Both are compared as JSON values, as the log has them. Each may equal an approved form, or the approver's edit.
   for (const input of [callPart.input, request.inputSchemaInput ?? callPart.input]) {
     const given = { name: callPart.toolName, input: tryParseJson(encode(input ?? {}).json) };
     const approvedInputs = inputsOf(call);
@@ -78,7 +84,7 @@ export function expectCalls(tracker, calls, { tools, prompt, messages = prompt }
     const tool = tools?.[call.name];
     const { id, interrupt } = call;
     if (isExecutedElsewhere(tool, given, call)) {
-      // This run owes the call no result.
+      // The browser or the provider executes the call, so this run owes it no result.
       tracker.settled.add(id);
     } else if (tool) {
       tracker.expect(call);

@@ -95,6 +95,7 @@ export class PromptBuilder {
     const output = await outputOf({ ...part, output: decoded }, this.#tools?.[toolName]);
     const providerOptions = part.resultProviderMetadata ?? part.callProviderMetadata;
     const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions });
+    // A tool message has the results without an approval request first, then the approved ones, then the denied ones.
     if (providerExecuted) this.#addProviderResult(result, metadata, location);
     else modelCall.addToTool(rankOfResult(part, logIndex), result);
   }
@@ -107,6 +108,7 @@ export class PromptBuilder {
    * @param {Location} call
    */
   #addProviderResult(result, metadata, call) {
+    // `markOf` reads `metadata["ai-sdk"]`, which has the SDK's details for which AG-UI has no fields.
     const { step: modelCallId, index = 0 } = markOf({ metadata });
     if (modelCallId === undefined) call.modelCall.addToAssistant(call.index, result);
     else this.#unplacedResults.push({ result, modelCallId, index, extraModelCall: call.extraModelCall });

@@ -17,7 +17,7 @@ const earlyFinish = { type: "finish", finishReason: "interrupted" };
  * Yields the chunks of a reply.
  * @param {ChatRequests} conversation
  * @param {Request} request `isCut` says that its stream ends although the run can go on
- * @param {Reply} reply
+ * @param {Reply} reply its `parts` are those that earlier runs have added to it
  * @param {any[]} first the chunks to send before those of the run, such as the parts that earlier runs have written
  * @param {MessageBaseline} baseline
  * @returns {AsyncGenerator<any, void, void>}

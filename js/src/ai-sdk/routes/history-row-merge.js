@@ -9,7 +9,8 @@
 //   result    u1 a1 u2 a2 u3 a3 u4
 //
 // Retention deletes ("purges") the oldest runs of a thread. Their replies then come from the table, as the app has
-// saved them. So if the app saves redacted replies, the model gets that form.
+// saved them. So if the app saves redacted replies, the model gets that form. Several runs can write one reply, so the
+// log can then begin with the *rest* of a reply whose start is purged.
 import { inputLimit } from "../../client/attachment-size-check.js";
 import { fromUIMessage } from "../messages/from-ui-messages.js";
 import { isRestOfPurgedReply, withoutRestOfReply } from "../replies/purged-reply-rest.js";
@@ -33,7 +34,7 @@ const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.
  * @param {Map<string, any>} request.missing the rows that the thread lacks
  * @param {any} request.last
  * @param {unknown} request.body further input of the run, which also needs room
- * @param {boolean} request.mayBranch
+ * @param {boolean} request.mayBranch false if the request uses the thread's queue
  */
 export async function withRows(rewrite, { kept, rows, missing, last, body, mayBranch }) {
   const added = new Set([...missing.values()].filter(hasContent));

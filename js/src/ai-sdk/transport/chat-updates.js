@@ -8,6 +8,8 @@
 // The run can also *take* u3 from its inbox. Each take begins another reply in the same run, here a3.
 //
 // A `view` is one chat. Its `conversation` has the SDK's open requests, which send a message or resume a reply.
+// `conversation.loaded.read` returns the history, up to the offset `at` of a run if that is given. `withQueue` adds the
+// user messages that are queued or not yet sent. `thread.runs` begins with the newest run.
 import { readRun } from "../../cluster/api-paths.js";
 import { withUnsentDecisions } from "../requests/frontend-decisions.js";
 import { replyAfter, splitAt } from "../replies/inbox-reply-splitting.js";

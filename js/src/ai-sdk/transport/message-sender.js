@@ -25,7 +25,7 @@ export class MessageSender {
    */
   #sending = Promise.resolve();
   /**
-   * The user messages that are on their way to the log.
+   * The user messages that are on their way to the log. A watched chat shows them behind its history meanwhile.
    * @type {Set<any>}
    */
   unsent = new Set();
@@ -88,7 +88,8 @@ export class MessageSender {
   }
 
   /**
-   * Creates a run after the previous message is sent, and after a run that the user has stopped has ended.
+   * Creates a run after the previous message is sent, and after a run that the user has stopped has ended. It rejects
+   * if the cluster is down for longer than the `waitMs` of `watch`.
    * @param {import("../requests/chat-request-to-run.js").ChatRequest} request
    */
   #createRun(request) {

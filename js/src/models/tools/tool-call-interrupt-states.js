@@ -11,6 +11,7 @@ import { objectsIn } from "../providers/provider-json.js";
 
 /** @typedef {(typeof statesByPriority)[number]} InterruptState */
 
+/** If a call has several interrupts, the state that comes first here counts. */
 const statesByPriority = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
 
 /**

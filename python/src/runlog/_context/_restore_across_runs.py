@@ -33,7 +33,10 @@ class LastingContexts:
         self._loaded: set[int] = set()  # the change trackers hold these objects, so their ids stay in use
 
     async def load(self, context: object) -> bool:
-        """Applies the changes of the branch to an object, once. Returns False if the run has begun without them."""
+        """Applies the changes of the branch to an object, once. Returns False if the run has begun without them.
+
+        The object's `tracker` finds what tools change in it. Its `persists_across_runs` marks the object as lasting.
+        """
         tracker = change_tracker_of(self._execution, context)
         async with self._lock:
             if id(context) not in self._loaded and not self._has_earlier_host_skipped_step():
@@ -85,10 +88,14 @@ class LastingContexts:
         try:
             return check_size(changes_between([fresh], snapshot(context), whole_lists=True))
         except Unstorable as error:
+            # "chat" names the author of the changes in the error message.
             raise self._execution.fail(context_lost("chat", error)) from error
 
     def _apply(self, context: object, change: StoredChanges) -> bool:
-        """Returns whether the change was applied. If a required one cannot be applied, the run fails."""
+        """Returns whether the change was applied. If a required one cannot be applied, the run fails.
+
+        A change from a run without a lasting context is not required, because it may belong to another object.
+        """
         run_id = self._execution.held_run.run_id
         try:
             if "changes" not in change.stored:

@@ -5,6 +5,8 @@ contains: an item, a dict entry, a set member, an attribute or a slot. The "hold
 
 A snapshot descends only into data: dataclasses, pydantic models, collections and the program's own classes. Any other
 value is a leaf, for example a date or an HTTP client.
+
+`get_part`, `set_part` and `remove_part` work on the object itself. Other modules use them to apply stored changes.
 """
 
 import argparse

@@ -36,7 +36,7 @@ _RETRIED_CALL_OFFSET = -1
 
 @dataclass
 class Journal:
-    """The state of a run at the moment when this host got it."""
+    """The state of a run at the moment when this host got it. `_journal_reading.py` builds it from the log."""
 
     # The input.
     first_input: JsonObject | None = None

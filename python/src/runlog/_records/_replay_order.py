@@ -5,7 +5,8 @@ first. Each scope therefore has a history of its calls, cancels and results, whi
 
 For example, the history is `call a, call b, result b, result a`, and the code runs both steps in parallel:
 
-1. The code calls `a`. Its result is stored, but `call b` is next. So `a` is blocked, and the divergence timer starts.
+1. The code calls `a`. Its result is stored, but `call b` is next. So `a` is blocked, and `_missing_call_timer` starts.
+   If it expires, the run diverges.
 2. The code calls `b`. The timer stops, and `b` gets its result.
 3. The replay pauses while the code reacts to that result. Then `a` gets its result.
 4. The history is empty, so the replay ends. Steps without a stored result may now run. Their results reach the code one
@@ -38,7 +39,9 @@ class ReplayOrder(StepsByName):
     """Replays the history of one scope, and records the order of the new calls, cancels and results.
 
     The base class has `recorded`, the names of all steps in the history, and `_history`, the part that is left to
-    replay. A step uses `call`, then `stored_result`, and then `new_result` if it had to run.
+    replay. The sets `calls`, `cancels` and `results` of that part name the steps that still have such an entry.
+
+    A step uses `call`, then `stored_result`, and then `new_result` if it had to run.
     """
 
     def __init__(
@@ -55,7 +58,7 @@ class ReplayOrder(StepsByName):
         self.early_calls = EarlyCalls(self.recorded, on_reordered)
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
-        self._fatal = fatal
+        self._fatal = fatal  # holds the error, if any, with which the run must fail. `check` raises it
         self._entered = time.monotonic()  # when this host entered the scope
 
         # The steps with a recorded cancel or result, whether it is replayed already or not.
@@ -78,6 +81,7 @@ class ReplayOrder(StepsByName):
     def call(self, name: str) -> JsonObject:
         """Records that the code calls a step, and returns extra fields for the step's first `begin` record."""
         self._history.mark_called(name)
+        # A call is early if the result that preceded it on the earlier host is still to come.
         self.early_calls.call(name, is_early=self._history.is_call_early(name))
         if is_model_call(name):
             self._drop_replaced_model_calls(name)
@@ -88,6 +92,7 @@ class ReplayOrder(StepsByName):
         if name in self.recorded:  # an earlier host has stored its first `begin`
             return {}
         fields: JsonObject = {} if is_only_step else {"seen": self._results_seen}
+        # `take_fields` gives the list of dropped model calls, if that has changed since it was last stored.
         return fields | self._elapsed_field() | self.replies.take_fields()
 
     def cancel(self, name: str) -> JsonObject | None:
@@ -205,7 +210,7 @@ class ReplayOrder(StepsByName):
         """Waits for the stored result of the step `key`. With any other key, it waits for the end of the replay."""
         self._fatal.check()
         future = self._blocked[key] = asyncio.get_running_loop().create_future()
-        self._fatal.waiting.add(future)
+        self._fatal.waiting.add(future)  # a fatal error resolves it, too
         self._advance()
         try:
             await future

@@ -116,7 +116,7 @@ class EarlierSteps:
 
 
 def value_of(record: JsonObject) -> object:
-    """Returns what a tool has returned. Its record has the `content` of the result."""
+    """Returns what a tool has returned. Its record has the result's `content`, and `result` says if that is JSON."""
     return json.loads(record["content"]) if record["result"] == "json" else record["content"]
 
 

@@ -112,6 +112,7 @@ class _ModelCall:
         return stored
 
     async def _step_name(self) -> str:
+        """Returns the name of the recorded step that fits the request, or a new name. If it diverges, the run fails."""
         try:
             return await self._scope.model_step_names.name_for(self._request.digests)
         except RunlogError as error:

@@ -43,7 +43,7 @@ class Trial:
         self.agents: dict[str | None, Agent] = {}
         """The agents of the newest host, by name. None is the key of an agent without a name."""
         self.probes: list[RunProbe] = []
-        """One for each run on each host, the oldest first."""
+        """One for each run on each host, the oldest first. A probe reports the run's points to its host."""
         self.effects = Effects()
         self.points: list[CrashPoint] = []
         """The points that the first host has reached."""

@@ -132,6 +132,7 @@ class TrialScheduler:
         """Moves the cluster's clock to the next due time."""
         milliseconds = math.ceil(max(poll.seconds_until_first_due, 0) * 1000)
         seconds = min(milliseconds / 1000, LONGEST_SKIP)
+        # `jump` moves the cluster's clock, and returns its new time.
         self._log_clock_offset = await jump(self._cluster.url, seconds) - self._clock()
         self._skipped_seconds += seconds
         # Move the clocks of the hosts at once, or the next round could skip again. Each run on each host has a probe.

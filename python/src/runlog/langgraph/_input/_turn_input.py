@@ -52,6 +52,7 @@ class TurnInput:
         if input is None or has_messages(input):
             input = await self._chat_input(input, new_messages)
         if self._store.state.effects:  # the tool calls that failed runs had begun. Only their own turn needs them
+            # This operation clears them. It is stored with the checkpointer's next commit.
             self._store.deferred_operations.append(["effects", {}])
         return Turn(input, [message["id"] for message in new_messages])
 

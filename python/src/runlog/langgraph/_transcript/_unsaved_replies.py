@@ -60,6 +60,7 @@ class UnsavedReplies:
         self._withdraw_if_run_stops(message_id)
 
     def _withdraw_if_run_stops(self, message_id: str) -> None:
+        # The host withdraws the texts with these ids if the run fails or is cancelled.
         self._execution.provisional_texts.ids.add(message_id)
 
     def take_withdrawals(self) -> list[JsonObject]:
@@ -69,7 +70,7 @@ class UnsavedReplies:
         return [event for id in ids for event in withdrawal_events(id)]
 
     def is_left_by_earlier_run(self, text: str) -> bool:
-        """Reports whether an earlier run has left this text as an unsaved reply, since the last user message."""
+        """Reports whether a run outside `own_runs` has left this text as an unsaved reply, in the current turn."""
         turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
         return any(
             is_unsaved_reply(one) and one.get("content") == text and not writing_run_of(one, self._own_runs)
