@@ -1,5 +1,5 @@
 // An edited message or a regenerated reply forks a thread into branches. This file loads one branch, and draws the
-// links to the other versions at each fork.
+// links to the other versions at each fork. It also finds where a summary of the branch's older messages ends.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { getExact, runPath } from "./api/request.js";
 
@@ -109,7 +109,10 @@ export class Versions {
     }
   }
 
-  /** @param {string} messageId */
+  /**
+   * Returns the notes that stand above a message.
+   * @param {string} messageId "" is the end of the branch
+   */
   above(messageId) {
     return this.#marks.get(messageId)?.map((runId) => {
       const versions = this.#versionsOf(runId);

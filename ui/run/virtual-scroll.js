@@ -13,8 +13,9 @@ export class VirtualScroll {
   #scrollTop = 0;
   /** How many pixels of rows one pixel of scrolling passes. It is above 1 only in a very long list. */
   #scale = 1;
+  /** Whether the list follows new events, because it is scrolled to its end. The run's view also sets this. */
   atEnd = true;
-  /** Whether the code, and not the user, has set the current scroll position. */
+  /** Whether `scrollToRow` has set the position, and the user has not scrolled since. The event list reads this. */
   isAutoScrolled = false;
   #changed;
 

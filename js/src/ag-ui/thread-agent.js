@@ -1,5 +1,6 @@
 // Lets AG-UI's client, and the frontends that are built on it, talk to a thread of runlog directly. ThreadAgent
-// replaces the HTTP request of an HttpAgent with `submit` and `connect`.
+// replaces the HTTP request of an HttpAgent with two calls of runlog's client: `submit` creates a run from the posted
+// messages, and `connect` streams the thread's events.
 import { HttpAgent } from "@ag-ui/client";
 import { optionError } from "../options/value-checks.js";
 import { waitForTurn } from "./wait-for-turn.js";
@@ -69,6 +70,7 @@ export class ThreadAgent extends HttpAgent {
       this._asked = log.submit(input, { key: input.runId, threadId, shownRunId });
       const { runId } = await this._asked;
       this.shownRunId = runId; // the frontend has its message, even if the user stops before the first event
+      // Behind another run, this one is queued. Connect only when it has left the thread's queue.
       const run = await waitForTurn(log, threadId, runId, signal);
       if (wasCancelledInQueue(run)) return cancelledResponse(log, input, runId, signal);
       return log.connect(input, { scope: "branch", signal });

@@ -109,7 +109,7 @@ export class PageClient {
     const path = this.#schedulePath(id);
     if (typeof options !== "object" || options === null)
       throw optionError("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
-    rejectMistakes("schedule", options);
+    rejectMistakes("schedule", options); // throws only for an unknown option that was surely meant as another one
     warnOfJsonLoss("the input of schedule", input);
     const { signal, ...fields } = options; // the cluster rejects the fields that it does not know
     checkName("cron", fields.cron ?? null);
@@ -318,6 +318,7 @@ export class PageClient {
   /** @type {Client["ticket"]} */
   async ticket(grants, options) {
     const { expiresInMs, sub, signal } = checkOptions("ticket", options);
+    // `runs` has the values that the ticket fixes for new runs. `checkFixed` throws for undefined, which JSON drops.
     for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});
     const { ticket } = await this._nodes.json("/v1/tickets", {
       method: "POST",

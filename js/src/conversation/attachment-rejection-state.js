@@ -6,7 +6,7 @@
 //   run 4      fails again                                it is left out for good
 //
 // If the first error surely blames an attachment, there is no last try. "This model" is the one that gets the new
-// prompt.
+// prompt. rejected-attachment-detection.js reads the earlier runs, and updates this state for each.
 /** @import { Json } from "../types.js" */
 /** @import { Call } from "./attachment-error-classification.js" */
 
@@ -31,7 +31,8 @@ const maxUnlikelyFailures = 3;
 const repliesBeforeLastTry = 2;
 
 export class AttachmentState {
-  // Three levels of evidence that the attachment works, the weakest first.
+  // Three levels of evidence that the attachment works, the weakest first. They are set from outside, and also help to
+  // choose between several suspected attachments.
   /** Some model has replied to a prompt with it. */
   anyModelHasReplied = false;
   /** This model has, even if that run failed later. */
@@ -98,6 +99,7 @@ export class AttachmentState {
     this.#isLastTry = true;
   }
 
+  /** Clears the attachment: this model has replied with it, or prompts fail in the same way without attachments. */
   forgetFailures() {
     this.rejection = undefined;
     this.#isLastTry = false;

@@ -138,7 +138,7 @@ export class RunWriter {
     try {
       for (const event of events) {
         this.#run.signal.throwIfAborted();
-        await alignment.take(event);
+        await alignment.take(event); // keeps what the log lacks for `missing()`, and throws if the log differs
       }
     } catch (error) {
       if (error instanceof RunlogError) this.#run.stop(error);
@@ -204,9 +204,10 @@ export class RunWriter {
         onFence: advance,
       });
       if (response.cancelRequested) this.#run.stop(cancelledError(runId));
-      this.#run.confirm(sentAt);
+      this.#run.confirm(sentAt); // a stored append proves that this host had the lease when it was sent
       advance(response.tail);
     } catch (error) {
+      // If only an event's content was rejected, the run can go on.
       if (error instanceof RunlogError && !isRefusedEvent(error)) this.#run.stop(error);
       throw error;
     }

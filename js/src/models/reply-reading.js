@@ -1,5 +1,5 @@
 // Reads the response of a model provider into the `Reply` that the step stores. While it reads, it passes the model's
-// output on to the live events of the run, and reports the token usage.
+// output on to the live events of the run, and reports the token usage. Then it makes the ids of tool calls unique.
 //
 // A *frame* is one JSON event of a stream. The frames with the deltas "Take ", "a " and "coat." each become a live
 // event. The `joiner` of the API's format merges them into one frame with "Take a coat.", and that is stored.
@@ -127,7 +127,7 @@ const framesIn = (response, json) => (Array.isArray(json) ? json : framesOf(/** 
  * Reads a stream, and returns its frames with their deltas merged. It throws if the stream ends before the reply.
  * @param {ModelRequest} request
  * @param {Iterable<Json> | AsyncIterable<Json | typeof done>} frames
- * @param {StreamFrames} originalStream collects the frames as the provider has sent them
+ * @param {StreamFrames} originalStream collects the frames in the provider's form, with known deltas joined
  * @param {Step} step
  * @param {LiveEvents} [liveEvents]
  */

@@ -4,7 +4,10 @@
 //   { "format": "chat", "headers": { "x-request-id": "req_1" }, "model": "gpt-5", "messageId": "…", "textOnly": true,
 //     "frames": [{ "choices": [{ "delta": { "content": "Take a coat." }, … }], … }] }
 //
-// A *frame* is one JSON event of a stream. The provider has sent many, whose deltas were *joined*.
+// A *frame* is one JSON event of a stream. The provider has sent many, whose deltas were *joined*. A `shown` record is
+// stored with events outside a step, and tells a later host not to append them again.
+//
+// The end of this file lists what else the log stores about model calls: failures, metadata and the steps of tools.
 /** @import { Json, ModelRequest } from "../types.js" */
 
 /**

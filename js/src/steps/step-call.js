@@ -49,7 +49,7 @@ export class StepCalls {
     // it must be called here, while the user's code is still on the stack.
     const outcome = heldRun.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
-    const ended = steps.track(outcome, task);
+    const ended = steps.track(outcome, task); // the end of the run waits for this step
 
     // Only an inbox, the step that waits for a user message, can have an AbortSignal.
     const inboxSignal = task.awaited?.signal;
@@ -80,6 +80,7 @@ export class StepCalls {
   #fastPath(task, record) {
     const { openSteps } = this.#parts;
     const { scope } = task;
+    // Tell the replay that the step was called, so that its stored result can get its turn.
     scope.order.call(task.name, task.streams);
     // The step is open until its turn comes. Meanwhile its scope must wait for it (`replaying`), and the host must not
     // release the run as one that only waits (`openSteps`).
@@ -89,7 +90,7 @@ export class StepCalls {
     const outcome = new Promise((resolve, reject) =>
       this.#performer.replay(task, record, (isFailure, value) => {
         if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
-        this.#sharedNames.gotResult();
+        this.#sharedNames.gotResult(); // only matters for the warning about shared names
         reportEndToRaces();
         if (isFailure) reject(value);
         else resolve(value);

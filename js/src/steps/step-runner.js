@@ -61,11 +61,15 @@ export class StepRunner {
       const end = await drainGate.admit(task, async () => {
         const facts = { key: await pendingKey, number: attempt, failures };
         scope.throwIfStopped();
+        // Usually `defer` sends the start record with the next append. If it would do harm that a crash loses the
+        // record, the function waits for it. `once` says in the log that the step must not run again.
         if (mustStoreStartFirst(this.#parts, task, attempt)) {
           await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
         } else {
           outbox.defer(outbox.beginEvent(name, begin));
         }
+        // The inner steps get `origin`, the step of an earlier run that this one continues, and `watch`, which tracks a
+        // framework's context object.
         const outer = { parent: scope, name, past, origin, watch, isModelCall: task.streams };
         return this.#attempt(this.#prepare(task, outer, facts));
       });

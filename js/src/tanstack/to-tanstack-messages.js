@@ -48,7 +48,8 @@ export async function* tailChunks(log, runId, options) {
 }
 
 /**
- * Converts the messages of a transcript into messages for `chat`.
+ * Converts the messages of a transcript into messages for `chat`. It drops the `system` and `developer` messages that a
+ * frontend has sent, unless `allowUntrustedInstructions` is set.
  * @param {Json[]} messages
  * @param {{ allowUntrustedInstructions?: boolean }} [options]
  */
@@ -139,7 +140,8 @@ function withParts(message) {
 }
 
 /**
- * Returns the metadata for a tool's result, with a flag if the result is a list of parts that has files.
+ * Returns the metadata with which a tool's result is written to the log. It has `partsKey` if the result is a list of
+ * parts that has files.
  * @param {unknown} content the output, or the text that `chat` has made of it
  * @param {Json | undefined} metadata
  */

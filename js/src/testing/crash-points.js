@@ -18,7 +18,7 @@ import { CallSite } from "./call-site.js";
 
 /**
  * Follows the steps of one run on one simulated host. It reports each point to the host. If the host dies there, the
- * run goes no further.
+ * run goes no further. The crash test reads the public fields, to check and compare its trials.
  */
 export class Probe {
   #heldRun;

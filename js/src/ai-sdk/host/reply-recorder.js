@@ -116,7 +116,10 @@ export class ReplyRecorder {
     return part;
   }
 
-  /** @param {Mark} [more] */
+  /**
+   * Returns the mark of the next part: the attempt that has produced it (`step`), and its position in the reply.
+   * @param {Mark} [more]
+   */
   #nextMark(more) {
     return { step: this.#attempt.id, index: this.#nextIndex++, ...more };
   }

@@ -29,7 +29,7 @@ import { checkShownCalls } from "./stale-approvals.js";
 export async function sendDecisions(log, request, thread) {
   const replyMessage = request.messages.at(-1);
   const reply = { messageId: replyMessage.id, parts: replyMessage.parts };
-  const [run] = thread.runs;
+  const [run] = thread.runs; // the newest
   // A reply cannot be continued while a run is open, for example because another tab has continued it already.
   if (run && !run.ended) return reply;
   const plan = await planFor(log, request, thread);
@@ -71,6 +71,7 @@ export async function sendDecisions(log, request, thread) {
     const { messages, branchPoint } = await rewrite.to(
       request.asking ? edited : [...edited.slice(0, -1), replyMessage],
     );
+    // `resumeOf` gives each open interrupt the user's decision, and cancels those without one.
     const editedInput = { messages: versioned(messages), resume: resumeOf(branch, replyMessage.parts) };
     return { ...reply, runId: await ask(log, request, editedInput, branchPoint ?? {}) };
   }

@@ -16,7 +16,7 @@ from .._api_types import JsonObject
 from .._earlier_turn_records import EarlierRecords
 
 MAX_NAMES = 32
-"""A record names only so many attachments, the last ones of its prompt."""
+"""A prompt mark names only so many attachments, the last ones of its prompt. So a full list may lack older ones."""
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
 _REJECTION_STATUSES = (400, 413, 415, 422)
@@ -45,7 +45,7 @@ class ModelCall(NamedTuple):
     """How a model call has ended."""
 
     attachment_names: list[str] | None
-    """It is None in the records of earlier versions."""
+    """The attachments that the prompt mark names. It is None in the records of earlier versions."""
     models: list[str]
     """The model that was called, and then the other models for which its prompt was built. It can be empty.
 

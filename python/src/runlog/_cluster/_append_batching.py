@@ -4,6 +4,8 @@ A host appends to many runs at once, and a request for each append would be expe
 progress, each append is a request of its own. Otherwise appends wait, and the next batch takes all of them.
 
 Live text, the deltas of a model's reply, has its own queue. It can wait longer, because waiting deltas are merged.
+
+If the cluster rejects an event with a field in snake case, this module also adds a hint to the error.
 """
 
 import asyncio
@@ -199,6 +201,7 @@ class AppendBatcher:
         self._senders.add(sender)
 
     def _pause_batching(self, seconds: float) -> None:
+        """`send_batch` calls this after a batch has failed. For that time, new appends are requests of their own."""
         self._no_batches_until = max(self._no_batches_until, time.monotonic() + seconds)
 
 

@@ -25,7 +25,7 @@ from ._scalar_texts import TEXT_CODECS, TEXT_CODECS_BY_NAME
 from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
 
 Path = tuple[Key, ...]
-"""The keys that lead from a root object to one of its parts."""
+"""The keys that lead from a root object to one of its parts. A `Key` is a kind and a name, such as ("item", 0)."""
 
 
 _MAX_DEPTH = 60  # an event may have 256 levels, and each level of data needs 3
@@ -115,6 +115,7 @@ class Decoder:
 
     def _new(self, cls: Any, parts: list[Any], maxlen: int | None) -> Any:
         """Creates an object from its encoded parts, without calling the constructor of its class."""
+        # An object can be rebuilt from its parts only if they are all its state. Such a class is "transparent".
         if not is_transparent(cls):
             raise Unstorable(f"a {cls.__name__} is not data")
         made = self._allocate(cls, parts, maxlen)

@@ -92,7 +92,7 @@ class StreamEndCheck(BaseCallbackHandler):
         if run_id not in self.streams:
             self.streams[run_id] = StreamProgress()
         if isinstance(chunk, ChatGenerationChunk):
-            self.streams[run_id].add(chunk)
+            self.streams[run_id].add(chunk)  # raises at LangChain's last chunk if the provider's end is missing
 
     def on_llm_end(self, response: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         self.streams.pop(run_id, None)

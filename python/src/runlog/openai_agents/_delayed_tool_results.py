@@ -37,7 +37,7 @@ class DelayedToolResults:
         self._open_earlier_calls.discard(call_id)
 
     async def publish(self, items: Iterable[Any]) -> None:
-        """Publishes the results among some items of the SDK that readers lack."""
+        """Publishes the results that readers lack. `items` are the SDK's input items for a model."""
         outputs: dict[str, Any] = {}
         for item in items:
             if isinstance(item, dict) and item.get("type") == "function_call":
@@ -64,6 +64,7 @@ class DelayedToolResults:
         return scopes.order().has_unreplayed_steps and scopes.is_next("model")  # the name of each model step
 
     def _lacks_result(self, call_id: str) -> bool:
+        """Returns whether a call of this run, or one that `expect` has recorded, has no result in the log."""
         calls_of_this_run = self._execution.has_result_by_call_id
         if call_id in calls_of_this_run:
             return not calls_of_this_run[call_id]

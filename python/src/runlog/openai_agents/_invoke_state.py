@@ -61,9 +61,9 @@ class Invocation:
     prefix: str = ""
     """The beginning of the names of its steps."""
     delayed_events: DelayedEvents | None = None
-    """Readers do not see inner agents, so these have none."""
+    """The replies and results that readers cannot get yet. Readers do not see inner agents, so these have none."""
     calls: list[Any] = field(default_factory=list)
-    """The function calls in the newest reply of a model."""
+    """The function calls in the newest reply. The model's step sets them, and a handoff finds its call's id here."""
 
     @property
     def execution(self) -> Execution:

@@ -2,6 +2,8 @@
 
 A trial is one execution of the agent, including its child runs and the runs that resume its interrupts. Ids are new in
 each trial, so the report masks them. Two reports can then be compared.
+
+An *effect* is a side effect that the tested code reports, as with `effect("charge", key)`.
 """
 
 import json

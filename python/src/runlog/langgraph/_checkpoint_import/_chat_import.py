@@ -56,6 +56,7 @@ class OldChat:
 
         # Split the old chat into turns, each of which begins with an input. Then find out how many of these turns the
         # conversation still has (`overlap.turns`). `root` is the last checkpoint of the last such turn.
+        # `first_input` has the messages that began the thread's first run, where the app may have imported old ones.
         first_input = await read_first_messages(store.execution.nodes, held_run.thread_id, held_run.retry_timeout)
         old_turns = await read_turns(self._old.history(newest, conversation))
         overlap = await asyncio.to_thread(overlap_of, old_turns, conversation, first_input)
@@ -126,7 +127,10 @@ class OldChat:
 
 
 async def covered_by_copy(saver: Saver) -> set[str]:
-    """If the newest checkpoint is a copy, returns the ids of the conversation's messages that it contains."""
+    """If the newest checkpoint is a copy, returns the ids of the conversation's messages that it contains.
+
+    The graph's next input leaves these messages out.
+    """
     saved = await saver.aget_tuple({"configurable": {"thread_id": saver.store.execution.held_run.thread_id}})
     return {*cast(JsonObject, saved.metadata).get(_COVERED, ())} if saved else set()
 

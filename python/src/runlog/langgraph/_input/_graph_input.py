@@ -66,7 +66,10 @@ def writing_run_of(message: JsonObject, run_ids: Collection[str]) -> str | None:
 
 
 def from_conversation(messages: Sequence[JsonObject], conversation: Sequence[JsonObject]) -> list[BaseMessage]:
-    """Converts some messages of a conversation. A reply brings the results of its calls."""
+    """Converts some messages of a conversation. A reply brings the results of its calls.
+
+    An attachment that no model can read becomes a placeholder, except in the last message.
+    """
     return [converted for message in readable_messages([*messages]) for converted in _converted(message, conversation)]
 
 
@@ -125,6 +128,7 @@ def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[
 
 
 def _result_of(call: JsonObject, conversation: Sequence[JsonObject]) -> ToolMessage:
+    """Returns the result of a call. Providers need one, so `MISSING_RESULT` stands in if the log has none."""
     results = [message for message in conversation if message.get("toolCallId") == call["id"]]
     result = result_for(call["id"], results, MISSING_RESULT)
     result.tool_call_id = provider_id(call)  # the id that the model knows, which can differ from the one in the log

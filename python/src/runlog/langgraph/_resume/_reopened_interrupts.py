@@ -8,7 +8,9 @@ For example, the run `r1` raises an interrupt. `r2` approves it and fails, and t
 3. `r3` has denied and failed, and `r4` approves again. The rollback is undone, and the graph continues where `r2` has
    stopped. But if a tool has begun in `r3`, this is handled like case 2.
 
-The state is computed from a *history*: a list of changes, one for each step record of the graph.
+The state is computed from a *history*: a list of changes, one for each step record of the graph. The operation
+`take_back` cuts the history after a run, and `bring_back` restores the history that ended with a run. For that,
+`history.before_rollback` keeps each replaced history under the id of its last run.
 """
 
 from collections.abc import Iterator
@@ -31,7 +33,7 @@ class ReopenedInterrupts:
     """Compares the decisions of this run with those of the failed runs since the interrupt."""
 
     def __init__(self, saver: Saver, failed: dict[str, Decisions]) -> None:
-        """`failed` has the decisions of each failed run, the oldest first."""
+        """`failed` has the decisions of each failed run, by its id, the oldest first."""
         self._saver, self._store, self._failed = saver, saver.store, failed
         self._execution = saver.store.execution
         self._decisions = {**failed, self._execution.held_run.run_id: self._store.decisions()}
@@ -66,7 +68,7 @@ class ReopenedInterrupts:
         return not all(are_equal(decisions, self._store.decisions()) for decisions in self._failed.values())
 
     async def _rolled_back_run_with_same_decisions(self) -> str | None:
-        """Goes back through the rollbacks, and returns the last run of a history that can be restored."""
+        """Looks for case 3: returns the last run of a replaced history if that run has this run's decisions."""
         store = self._store
         start = self._first_after_interrupt
         interrupt_change = store.history.changes[start - 1]
@@ -82,7 +84,9 @@ class ReopenedInterrupts:
         return None
 
     async def _continue_or_roll_back(self, live_events: LiveEvents) -> "ReopenedInterrupts":
+        """Handles case 1 or 2, and returns the object for the resulting state."""
         store = self._store
+        # `invocations` has the stored calls of `invoke` of each run.
         is_first_invocation = not store.state.invocations.get(self._execution.held_run.run_id)
         legacy_effects = dict(_effects_of_older_versions(self._saver)) if is_first_invocation else {}
         if self._decisions_differ():  # case 2
@@ -98,11 +102,13 @@ class ReopenedInterrupts:
         return self
 
     async def _roll_back(self, legacy_effects: dict[str, JsonObject]) -> None:
+        # Of the calls that have begun since the interrupt, only those that the model had made before it become effects.
         effects = {call_id: asdict(started) for call_id, started in self.calls().before_interrupt.items()}
         operations: list[Operation] = [
             ["take_back", self._last_run_before_decisions()],
             ["effects", legacy_effects | effects],
         ]
+        # Readers keep the failed runs' messages. So these are saved, and the checkpointer inserts them again later.
         last_failed_run = [*self._failed][-1]
         if last_failed_run in self._execution.branch["runIds"]:  # otherwise readers have not got its messages
             operations += save_messages_since(self._state_at_interrupt, self._saver)

@@ -5,7 +5,8 @@ parallel. `search` returns, and `pay` raises an interrupt. After the decision, t
 `search`. So each call gets a key by which it is recognized (`CallKeys`), and runs as a step that stores its result at
 once (`ToolSteps`). The second `search` finds that result. The same happens after a crash.
 
-A *namespace* is LangGraph's path of a running node, such as `agent:ID|tools:ID`.
+An *invocation* is one call of `invoke`. A *namespace* is LangGraph's path of a running node, such as
+`agent:ID|tools:ID`.
 """
 
 import asyncio
@@ -66,10 +67,11 @@ class ToolCalls(BaseCallbackHandler):
         self._store = saver.store
         self._execution = saver.store.execution
         self._live_events = live_events
-        self._earlier = earlier
+        self._earlier = earlier  # the calls that failed runs have begun since the interrupt that this run resumes
         self._keys = CallKeys()
         self._interrupts = ToolInterrupts(saver, decisions)
         self._steps = ToolSteps(saver, live_events, contexts, drain, earlier, self._interrupts, timeout)
+        # The run's event loop. The wrapper of a ToolNode passes its calls from other threads to it.
         self.loop = self._execution.held_run.loop
         self._framework = framework_for_nodes(saver.store, drain)
         self._fatal: Exception | None = None  # ends this `invoke`. The run goes on if the agent catches it
@@ -94,7 +96,7 @@ class ToolCalls(BaseCallbackHandler):
         # No tool may begin after the run, or the step around this call, has stopped.
         open_steps, outer = self._execution.open_steps, self._execution.scopes.attempt()
         if rejection := open_steps.rejection(outer):
-            await open_steps.reject(rejection)
+            await open_steps.reject(rejection)  # always raises
 
         key = self._keys.next(self._store.state, request.tool_call, edit, namespace)
         graph = graph_of(namespace)
@@ -111,6 +113,7 @@ class ToolCalls(BaseCallbackHandler):
         except Exception:
             self._keys.release(call)  # a retry by middleware must get the same key
             raise
+        # Mark the results as known, so that readers do not get them as new messages when the node writes them.
         self._live_events.updates.record_results(graph, results_in(result))
         return result
 
@@ -181,13 +184,15 @@ class ToolCalls(BaseCallbackHandler):
             if interrupts := self.interrupts_of(namespace):
                 raise interrupts
             # Suppose that a run has executed an approved call and failed, and a person now denies or edits that call.
-            # It has happened anyway, so the node must return its real result.
+            # It has happened anyway, so the node must return its real result, without a notice that an edit has run.
+            # Both calls change `outputs` in place.
             self._earlier.replace_rejections(outputs)
             self._earlier.remove_edit_notices(outputs)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
             # Warn if the node has called a step before its interrupt, because that step will run again.
+            # The full names of the steps in a node begin with this scope.
             scope_of_node = f"{escape(namespace)}#1"
             check_pause(scope_of_node, self._execution.journal.attempt_counts)
 

@@ -6,7 +6,8 @@ For example, a node reads the message `Q1`, and returns `Q1 A1`:
 2. The node ends. `of_writes` finds that `A1` is new, and returns its events.
 3. The checkpointer stores these events in one append with the node's writes.
 
-Each `namespace` is the path of the graph in which the node or the tool runs.
+A *correction* changes or removes a message that readers have got already. Each `namespace` is the path of the graph in
+which the node or the tool runs.
 """
 
 import threading
@@ -43,6 +44,13 @@ class ReaderUpdates:
         unsaved_replies: UnsavedReplies,
         lock: threading.RLock,
     ) -> None:
+        """Takes what the invocation remembers about messages. `lock` guards it.
+
+        - `known` has a copy of each message that the graph has had, so that readers get none twice.
+        - `streamed` has the texts that models have streamed to readers in nodes that are still running. The host
+          withdraws the *provisional* ones if the run stops in the middle of a node.
+        - `unsaved_replies` handles the streamed texts that their nodes have not written as a message.
+        """
         self._execution, self._known, self._streamed, self._lock = execution, known, streamed, lock
         self.results = ToolResultEvents(execution, known)
         self._events = MessageEvents(execution, known, self.results, unsaved_replies)
@@ -67,18 +75,20 @@ class ReaderUpdates:
             if isinstance(last, AIMessage):
                 ensure_call_ids(last)
         with self._lock:
-            replies = self._streamed.take(task_id)
+            replies = self._streamed.take(task_id)  # removes and returns the streamed replies of this node
             reply_ids = {reply.id_in_graph for reply in replies}
+            # This also adds the written messages to the known ones.
             changes = diff_writes(self._known, namespace, writes, node_input=node_input, reply_ids=reply_ids)
-            self._streamed.finish(replies)
+            self._streamed.finish(replies)  # they are no longer provisional
             return self._events.of_node(namespace, changes, replies)
 
     def of_cached(self, namespace: str, values: dict[str, Any]) -> ReaderUpdate:
         """Like `of_writes`, for the values of a checkpoint. LangGraph stores no writes for a cached node."""
         with self._lock:
+            # A message that LangGraph has made from a known dictionary has a fresh id, but is not new.
             self._known.record_converted(namespace, values)
             changes = diff_writes(self._known, namespace, [*values.items()], node_input={}, reply_ids=set())
-            self._streamed.finish([])
+            self._streamed.finish([])  # only decides again which texts are provisional
             return self._events.of_node(namespace, changes, [])
 
     def of_tool_result(self, namespace: str, result: ToolMessage) -> list[JsonObject]:
@@ -106,9 +116,10 @@ class ReaderUpdates:
     def record_writes(self, namespace: str, writes: Sequence[tuple[str, Any]]) -> None:
         """Records writes that readers have got already."""
         with self._lock:
-            diff_writes(self._known, namespace, writes, node_input={}, reply_ids=set())
+            diff_writes(self._known, namespace, writes, node_input={}, reply_ids=set())  # makes them known
 
     def record_results(self, namespace: str, results: list[ToolMessage]) -> None:
+        """Records the results of a tool call that has ended, before its node writes them."""
         with self._lock:
             self._known.record_state(namespace, {_NOT_WRITTEN_YET: results}, is_checkpoint=False)
 

@@ -147,7 +147,10 @@ class AnthropicFormat(ApiFormat):
                 )
 
     def _digests_for(self, index: int) -> JsonObject:
-        """Returns the digests of what Anthropic has signed together with a thinking block."""
+        """Returns the digests of what Anthropic has signed together with a thinking block.
+
+        Anthropic rejects the block in a prompt in which that has changed. With the digests, a later run can tell.
+        """
         earlier_blocks = self._blocks()[:index]
         messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": earlier_blocks}]
         return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_digest_of(self.request)}

@@ -59,7 +59,7 @@ class ResponsesFormat(ApiFormat):
                 yield UserMessage(texts_of(item.get("content")))
             elif item_type.endswith("_output"):
                 yield ToolResult(id_in(item, "call_id"), item.get("output"))
-            elif item_type in ARGUMENT_FIELD_BY_ITEM_TYPE:
+            elif item_type in ARGUMENT_FIELD_BY_ITEM_TYPE:  # the call of a function or a custom tool
                 arguments = item.get(ARGUMENT_FIELD_BY_ITEM_TYPE[item_type])
                 yield ModelMessage([SentCall(id_in(item, "call_id"), item.get("name"), arguments)])
             elif item.get("role") == "assistant":
@@ -154,6 +154,7 @@ class ResponsesFormat(ApiFormat):
             for text_index, text in enumerate([*texts_of(item.get("summary")), text_of(item.get("content"))]):
                 self.live_events.reasoning(text, part=(index, text_index))
         elif is_built_in_tool_call(item):
+            # The events of this call are written later, with the step record. This keeps its position in the text.
             self.live_events.reserve_tool_position()
 
 

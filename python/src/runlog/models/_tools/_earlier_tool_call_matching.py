@@ -44,6 +44,7 @@ class EarlierCallMatcher:
 
         The invocation must have all arguments of the call, because a program can also run a tool without a model.
         """
+        # `lacking` counts the values in the call's arguments that the invocation does not have.
         distances = {call: self._invocation.distance_to(call) for call in calls}
         calls_with_all_arguments_passed = [call for call in calls if distances[call].lacking == 0]
         candidates = self._likeliest_group(calls_with_all_arguments_passed)
@@ -64,10 +65,12 @@ class EarlierCallMatcher:
         return []
 
     def _lacks_approval(self, call: EarlierCall) -> bool:
+        """Returns whether a call counts as unapproved. A call without an interrupt has the `interrupt_state` None."""
         is_resolved_by_another_run = call.interrupt_state == "closed"
         if call.interrupt_state is None or is_resolved_by_another_run:
             return False
         # A call without arguments would match any invocation. So it counts only if that has no arguments either.
+        # The leaves of arguments are their scalar values.
         return bool(leaves_of(call.arguments)) or not self._invocation.leaves
 
     def take(self, best_calls: list[EarlierCall]) -> ToolStep:
@@ -87,7 +90,7 @@ class EarlierCallMatcher:
 
     def _take_step_of(self, call: EarlierCall) -> ToolStep:
         self._scope_states.take(call.step)
-        self._scope_states.used_call_ids.add(call.id)
+        self._scope_states.used_call_ids.add(call.id)  # so that no new call gets this id
         return ToolStep(call.step, call.id)
 
     def _is_free(self, call: EarlierCall) -> bool:

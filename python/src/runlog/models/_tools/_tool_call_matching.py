@@ -75,6 +75,7 @@ class ToolCallMatcher:
         return candidates
 
     def _calls_in_enclosing_scopes(self) -> list[ExpectedCall]:
+        """Returns the calls of the replies that the library has got in the caller's scope, or in one around it."""
         return [call for scope in self._scopes.enclosing() for call in scope.expected_calls]
 
     def _call_from_other_step(self, enclosing_calls: list[ExpectedCall]) -> ExpectedCall | None:
