@@ -101,9 +101,11 @@ class ThreadView {
     const summaries = this.summaries.want(thread.runs.map((run) => run.runId + run.status).join());
     const conversation = this.transcript.draw({ thread, branch }, summaries?.runs ?? thread.runs);
     // A job is background work without messages. Its attribute `data-silent` hides the empty transcript. A thread
-    // counts as a job only after a run has ended. Until then, it can be a new chat.
+    // counts as a job only after a run has ended. Until then, it can be a new chat. `inTurnOrder` leaves out the runs
+    // that are queued or were skipped.
     const isJob = branch.messages.length === 0 && inTurnOrder(thread.runs).some((run) => run.ended);
     const runs = runTable(thread.runs, summaries?.byRun, undecided);
+    // The summaries are not `complete` if the thread has more runs than one request lists. The totals are then hidden.
     return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${isJob}>
       ${this.#header()}
       ${metadataChips(thread.metadata, "/ui/threads", "title")}

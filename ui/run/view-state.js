@@ -1,5 +1,6 @@
-// The state of the run view, which shows one run live or as it was at any offset. This file loads the data and handles
-// navigation. view-markup.js has the markup.
+// Controls the run view, which shows one run live or as it was at any offset. This file holds the view's state, loads
+// its data and handles navigation. view-markup.js has the markup. `frame` is the page around the view, and
+// `frame.draw` draws the view again.
 //
 // A "moment" is the run with its messages and tool calls at one offset. With `?at=12`, the view shows the moment after
 // 12 events, which `past` loads. Without it, the view shows that of `present`, which follows the run's events.
@@ -85,6 +86,7 @@ export class RunView {
     this.#stepLoader = new StepLoader(frame, run, steps);
     this.tree = new StepTree(frame.draw);
     this.retry = new RetryButton(frame, run);
+    /** The cards on which a person decides the run's interrupts. */
     this.cards = new InterruptCards(frame, () => this.data.interrupts.reload());
     this.#maxMessages = Math.max(initialMessages, moment.messages.length);
     this.past = new LatestRequest(
@@ -95,12 +97,14 @@ export class RunView {
     this.past.value = moment;
     // With its key, a past moment is not loaded again. The present one gets none, because it still grows.
     if (at !== null) this.past.key = momentKey(moment.offset, this.#maxMessages);
+    /** What only some parts of the view need, such as the children. It is loaded when a drawing first asks for it. */
     this.data = new OnDemandData(frame, run);
     this.events = new EventList(frame, this.id);
     this.scroll = new AutoScroll(
       () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
       frame.draw,
     );
+    // With `atEnd`, the scroll position follows the newest message.
     this.scroll.atEnd = wide.matches;
     this.#listen();
     frame.show(
@@ -210,6 +214,7 @@ export class RunView {
     const clock = setInterval(() => {
       if (!document.hidden) this.frame.draw(); // durations count up
     }, 1000);
+    // This returns when the run has ended. It also calls `poll` when the run begins to wait or gets another host.
     await this.present.follow(poll);
     clearInterval(timer);
     clearInterval(clock);

@@ -3,7 +3,7 @@
 // with the time seven days ago.
 //
 // An older node would ignore a filter that it lacks, and return too much. So such a filter is not sent, and the view
-// shows a warning. The cluster's "level" tells which filters all its nodes have.
+// shows a warning. The cluster's "level" tells which filters all its nodes have. `isUpgraded` tests for one such level.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../api/permissions.js";
 import { dateAndTime, duration } from "../text/format.js";

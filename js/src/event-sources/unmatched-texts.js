@@ -3,8 +3,10 @@
 // So this file keeps a queue for each stored text, and matches the deltas of the replay with it by characters.
 //
 // A queue also has the *bounds* of its text: events that no delta may move past, such as the END of the message. A
-// *barrier*, such as RUN_FINISHED, is a bound of all texts. `stored` is an event of the log, and `sent` one of the
-// replay.
+// *barrier*, such as RUN_FINISHED, is a bound of all texts.
+//
+// `stored` is an event of the log, and `sent` one of the replay. A delta's `key` identifies its message or tool call,
+// and an event's `bounds` are the keys of the texts whose bound it is.
 import { divergedError } from "./event-comparison.js";
 /** @import { ParsedEvent } from "./replay-event-classification.js" */
 
@@ -22,7 +24,7 @@ export class UnmatchedTexts {
    */
   #queues = new Map();
   #deltaCount = 0;
-  /** The estimated memory of the deltas, in characters. */
+  /** The estimated memory of the deltas, in characters. It limits how far alignment.js reads ahead in the log. */
   size = 0;
 
   get hasDeltas() {
@@ -66,7 +68,8 @@ export class UnmatchedTexts {
   }
 
   /**
-   * Matches as much of a delta as the first segment of its text covers. That text must have a queue.
+   * Matches as much of a delta as the first segment of its text covers, and adds that length to `sent.matchedChars`.
+   * That text must have a queue.
    * @param {ParsedEvent} sent
    */
   matchFirstSegment(sent) {

@@ -20,7 +20,7 @@ import { checkSummarize, summarizing } from "./summarize-option.js";
  * @property {RunInfo} [oldest]
  *
  * @typedef {(run: RunInfo, beforeAgent: () => void) => Promise<ReplayResult | undefined>} Replay resolves with
- *   undefined for a skipped run
+ *   undefined for a skipped run. It calls `beforeAgent` when it has read the run
  */
 
 /** This many workers read and replay runs at the same time. */
@@ -126,6 +126,7 @@ function startReplays(runs, replay, stop) {
  */
 function reportOf(results, leftOut) {
   const checked = results.flatMap((result) => result ?? []);
+  // A run is `reordered` if the agent has called a step too early, among several with the same name.
   const reordered = checked.flatMap((result) => result.reordered ?? []);
   const skipped = results.length - checked.length;
   return {

@@ -87,6 +87,7 @@ export class ServeLoop {
       }
     } finally {
       await Promise.all(this.#runs.values());
+      // Tell the cluster that this host is gone, so that the next ready run wakes another one at once.
       await this.#claims.leave();
       stopListening();
     }
@@ -147,6 +148,7 @@ export class ServeLoop {
    * @param {Claimed} run
    */
   async #begin(run) {
+    // The run gets one of the slots that `#claim` has reserved, and frees it with `leave`.
     const slot = this.#slots.assign();
     // A host may keep a run that only waits for its children, for up to `stayMs`. That would keep the host from
     // becoming idle, so a host with `idleMs` does not do it.

@@ -16,6 +16,7 @@ import { dropIfOrphan, findHeldRun } from "./held-run-registry.js";
 const pollMs = 100;
 
 /**
+ * Returns the held run, as `keep` has returned it. It throws `lease_held` if the run is not free within `waitMs`.
  * @param {Host} host
  * @param {Wanted & { runId: string }} wanted
  * @param {Use} use what the caller will do with the run
@@ -42,7 +43,8 @@ export async function acquireById(host, wanted, use, keep) {
 }
 
 /**
- * Reports whether a run that this process holds is available for another use.
+ * Reports whether a run that this process holds is available for another use. A run's `use` says what the process does
+ * with it: nothing ("idle"), hold it as a lock, as TanStack's lock store does ("claimed"), or write events ("written").
  * @param {HeldRun} heldRun
  * @param {Use} use
  */
@@ -71,6 +73,8 @@ async function waitUntilFree(nodes, { runId, signal }, ms, ofThisProcess, use) {
     await pause(Math.min(pollMs, end - Date.now()), signal);
     signal?.throwIfAborted();
     if (ofThisProcess) {
+      // A run is an orphan if a serverless platform has ended the request that worked on it. It is `over` if this
+      // process has ended it or given it up.
       if (dropIfOrphan(ofThisProcess) || ofThisProcess.over || isAvailableFor(ofThisProcess, use)) return;
     } else {
       const run = await nodes.json(runPath(runId), { signal });

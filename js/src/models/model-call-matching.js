@@ -1,6 +1,6 @@
 // A host that takes a run over makes its model calls again, and each must get its stored reply. The name of the step
-// decides that, and it is made of the request's digests. This file chooses the name, also for a request that has
-// changed.
+// decides that. It is made of the request's *digests*: four hashes, from coarse to exact. This file chooses the name,
+// also for a request that has changed.
 //
 // Host A has sent the system prompt "Time: 10:00. Shop 7." and a user message. The *fit* of host B's request is:
 //
@@ -9,6 +9,8 @@
 //   words         "Time: 10:05. Shop 8."     only words with a digit differ
 //   userMessage   "Be brief."                the last user message and the number of tool results after it are equal
 //   none          another user message       it is a new call
+//
+// A fit is a number, from 4 for `exact` down to 0 for `none`. `fitOf` compares any two requests in this way.
 //
 // A *changed* request, which is one of the three in the middle, gets the reply unless another request fits better. If
 // that is ambiguous, it is sent anew if nothing has used the reply (the call is *droppable*). Otherwise the run fails,
@@ -34,6 +36,7 @@ export const matcherOf = perObject((/** @type {Scope} */ scope) => new ModelCall
 class ModelCallMatcher {
   #scope;
   #recordedCalls;
+  /** The stored replies that changed requests have got. Each was a guess, which a later request can put in doubt. */
   #reassignedReplies = new ReassignedReplies();
   /**
    * The changed requests that are waiting to choose a recorded call.
@@ -86,6 +89,7 @@ class ModelCallMatcher {
    */
   #chooseName(request) {
     const { fit, calls } = this.#bestCalls(request);
+    // The run fails if a reply that another changed request has got may belong to this one.
     if (this.#reassignedReplies.areInDoubtAfter(request, fit)) throw this.#failAsDiverged(request);
     const [call, ...equallyGood] = calls;
     if (!call) return stepNameOf(request);

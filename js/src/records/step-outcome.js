@@ -5,8 +5,11 @@
 //   TOOL_CALL_RESULT { content: "rain" }     only for a tool
 //   { step: "tool:c1#1", result: "text" }    the record. Any other step has its `value` in here
 //
-// This file builds that append, and turns a record back into a value or an error. failed-step-outcome.js stores
-// failures.
+// `result` says whether the content of the result is the value itself ("text") or its JSON ("json"). The record also
+// gets `attempt.cost`: the attempt's duration and token usage.
+//
+// This file builds that append, copies outcomes from an earlier run, and turns a record back into a value or an error.
+// failed-step-outcome.js stores failures.
 import { resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { decode, encode, typesKey } from "../value-codec.js";

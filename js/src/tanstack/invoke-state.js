@@ -95,10 +95,12 @@ export class InvokeState {
     const { type } = chunk;
     this.#trackOutcome(chunk);
     if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
+    // All that `chat` yields while it reads a model's reply belongs to the step of that model call.
     if (this.model.isReadingReply) {
       this.#addToReply(chunk);
     } else if (type === "TOOL_CALL_RESULT") {
       const { toolCallId } = chunk;
+      // If an approver has edited the call, invoke.js has put the events with its new arguments into `edits`.
       const approverEdit = this.tools.edits.get(toolCallId) ?? [];
       const events = [...approverEdit, resultOf(chunk)];
       if (this.tools.idsWithResult.has(toolCallId)) return; // the step of the tool or of the model has stored it

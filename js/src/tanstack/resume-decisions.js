@@ -4,6 +4,8 @@
 // - c1 has its result already,
 // - the user has sent a new message, so that the adapter denies c1 itself, or
 // - the user has edited the turn of c1, so that this branch lacks the call.
+//
+// This file selects the decisions that still apply, and checks that the approved calls can run.
 import { callIn } from "../cluster/interrupt-call-lookup.js";
 import { closesOtherBranch, onlyClosesOlder } from "../conversation/interrupts-and-decisions.js";
 import { checkGivenCall, idInChatOf } from "./approved-call-enforcement.js";
@@ -86,9 +88,10 @@ export async function approvedCallsOf(steps, history, runId, { messages }) {
     // `isClosed`: the history lacks the call, or has a result for it. A program's own messages can supply a missing
     // call, but they cannot undo a result.
     const cannotRun = call.isClosed && (!messages || callHasResult(history, call.interrupt.id));
+    // `reject` also fails the run, so the agent cannot catch the error and go on.
     if (cannotRun) throw steps.approved.reject(call);
     // The program's messages must have the call as it was approved, or `checkGivenCall` throws. That no longer matters
-    // if this run has executed the call already.
+    // if this run has executed the call already. `executions` knows a call by the id that it had in `chat`.
     if (messages && !steps.executions.has(idInChatOf(call.interrupt))) checkGivenCall(steps.approved, call, messages);
   }
   return calls;

@@ -50,7 +50,7 @@ export class Trial {
    */
   #testFailure;
   /**
-   * What the log does not show about each run.
+   * What the log does not show about each run, by its id. trial-report.js adds it to the trial's report.
    * @type {Map<string, { input: unknown, result?: () => Promise<unknown>, error?: unknown }>}
    */
   seen = new Map();
@@ -136,6 +136,7 @@ export class Trial {
     return obstacleOf(
       runs,
       { heldRuns: this.log._leases.all, servedAgents: this.#servedAgents },
+      // The option `answer` decides interrupts. Without it, nobody resumes them.
       Boolean(this.#subject.answer),
     );
   }
@@ -169,6 +170,7 @@ export class Trial {
       return Promise.reject(this.#testFailure.error);
     });
     const { host } = living;
+    // From now on, the run reports its crash points to the host, which may die at one of them.
     host.attach(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);

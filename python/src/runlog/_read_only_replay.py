@@ -132,6 +132,7 @@ class ReadOnlyReplay(AppendBatcher):
     def _divergence(self, execution: Execution, error: BaseException | None) -> Problem | None:
         """Returns how the agent differs from the records, if it does. `error` is what it has raised."""
         missing = execution.scopes.agent.missing  # the first recorded call or cancel that the agent has not repeated
+        # A fatal error is one with which the run must fail, even if the agent catches it.
         fatal_error = execution.fatal.error
         failure = fatal_error or error
         # Parallel tools can change one context object. If one of them has no result, the replay takes it as cut off,

@@ -28,7 +28,7 @@ export function takenMessagesIn(event) {
 }
 
 /**
- * Returns the reply that begins at a take.
+ * Returns the reply that begins at a take. Its `from` is the offset of the take in the run.
  * @param {string} runId the run that has taken the message
  * @param {Take} take
  * @returns {Reply}
@@ -135,7 +135,8 @@ export function overlapDetector() {
  */
 export function splitAt({ messageId }, branch, first) {
   const messages = toUIMessages(branch);
-  // The reply may have no message yet. Then it belongs directly after its user message.
+  // The reply may have no message yet. Then it belongs directly after its user message, for which `replyIdOf` gives
+  // the reply's id.
   const replyIndex = messages.findIndex(({ id }, i) => id === messageId || replyIdOf(messages[i - 1]) === messageId);
   // From this message on, calls can still get results. It is the reply before the first take.
   const firstOpenIndex = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;

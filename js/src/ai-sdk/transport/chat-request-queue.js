@@ -8,7 +8,8 @@
 // The run for u1 can also *take* u2 from its inbox, and reply to it itself. The run for u2 then never starts.
 //
 // A *watcher* (thread-watcher.js) keeps a chat up to date with its thread. It *joins* the reply of another tab by
-// making the SDK resume. A *baseline* (edit-baseline.js) records the messages that a chat was last given.
+// making the SDK resume. A *baseline* (edit-baseline.js) records the messages that a chat was last given, so that the
+// frontend's own edits can be found.
 import { readThread } from "../../cluster/thread-and-branch-reads.js";
 import { pause, unlessAborted } from "../../platform/timers.js";
 import { cancel } from "../requests/chat-runs.js";
@@ -29,7 +30,7 @@ import { openingChunks, replyChunks, streamOf } from "../replies/reply-stream.js
  * @property {Reply} [reply] the result of `begun`
  * @property {boolean} [streams] whether the request has had its turn, and the SDK has got the stream of its reply
  * @property {boolean} [isCut] whether the stream ends although its run can go on: the run has taken the next user
- *   message from its inbox, or the reply has nothing to stream
+ *   message from its inbox, or the reply has nothing to stream. The stream of `replyChunks` sets it
  * @property {AbortController} over is aborted when the request ends, for any reason
  */
 

@@ -84,6 +84,7 @@ class Translation {
       case "finish-step":
         return yield* parts.calls.finishStep();
       case "reset-step":
+        // This withdraws the texts and tool calls of the current step from the transcript.
         return yield* parts.resetStep();
       case "start":
         return outcome.mergeMetadata(chunk);

@@ -4,6 +4,12 @@ For example, a rejected prompt has two images, so both are suspects. The first h
 the second as the most likely cause.
 
 "The model" is the one for which the next prompt is built. `run.calls` has only the calls to it.
+
+This module also records on each attachment how it has worked so far, from the weakest evidence to the strongest:
+
+- `has_succeeded_with_any_model`: a prompt with it has succeeded.
+- `has_succeeded_with_model`: that prompt went to the model.
+- `is_accepted`: it was also no suspect in the run of that prompt.
 """
 
 import re
@@ -45,6 +51,7 @@ def record_outcomes(run: EarlierRun, sent: list[Attachment], messages: list[Json
     matcher = NameMatcher(run.calls_of_all_models, sent)
     suspects = []
     for attachment in sent:
+        # `sent_as` is its name in the last prompt. A host can have converted the file, which changes the name.
         attachment.sent_as = matcher.recorded_name(attachment) or attachment.sent_as
         attachment.has_succeeded_with_any_model |= any(
             call.has_succeeded and matcher.was_in(call, attachment) for call in run.calls_of_all_models
@@ -66,6 +73,7 @@ def record_outcomes(run: EarlierRun, sent: list[Attachment], messages: list[Json
             suspects.append(Suspect(attachment, rejected_call))
         elif has_succeeded:
             attachment.is_accepted = True
+            # This takes back its placeholder, if any, and forgets the rejections that have counted against it.
             attachment.clear_suspicion()
     return suspects
 

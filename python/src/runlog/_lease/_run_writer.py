@@ -30,6 +30,8 @@ class RunWriter:
         self.held_run = held_run
         self.commits = 0
         """How many commits have begun. By this, a step can notice that another one has written meanwhile."""
+        # The queue's `add_shared` and `add_delta` return a false value if there is no new event to send: the run has
+        # stopped, or the delta was merged into an earlier one.
         self._queue = AppendQueue(held_run)
         self._sender = AppendSender(appends, self._queue, held_run, retry_timeout)
         self._loop_thread = threading.get_ident()
@@ -59,7 +61,7 @@ class RunWriter:
 
         `source` names the writer, such as a step. `head` is the event's JSON before the text: `{"type":…,"delta":"`.
         If the source's last delta has the same head and is not sent yet, the text is added to it. So it can overtake
-        the text of parallel steps, but no other event.
+        the text of parallel steps, but no other event. If the client is busy, the text waits for a batch.
         """
         if self._queue.add_delta(source, head, delta):
             self._in_loop(self._sender.start_or_join_batch)

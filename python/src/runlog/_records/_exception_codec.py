@@ -35,6 +35,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
 
     A group with only one exception gets the `code` and `status` of that exception.
     """
+    # For runlog's wrapper `Exited`, encode the SystemExit that the user's code has raised.
     error = original_of(error)
     cls = type(error)
     inner_causes = _causes_in_group(error, room - 1)

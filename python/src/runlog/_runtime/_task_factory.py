@@ -6,6 +6,8 @@ One process hosts many runs, so the tasks of one agent must not harm the process
 - replaces `cancel` (`TaskCancel`), to count cancels. It also lets the process exit if a task ignores its cancel after
   its work is *given up*: its run has stopped, or nobody needs the outcome of its step;
 - lets `_lost_race_detection.py` observe whether anybody still awaits the task.
+
+The module also has the helpers that build on this: `cancel_count`, `cancel_again` and `freeze`.
 """
 
 import asyncio
@@ -27,7 +29,10 @@ current_run: ContextVar[HeldRun | None] = ContextVar("runlog_run", default=None)
 """The run to whose agent the caller belongs."""
 
 working_runs: set[HeldRun] = set()
-"""The runs whose agents work in this process."""
+"""The runs whose agents work in this process. `_hosting.py` maintains it.
+
+`models/_calling_run.py` reads it, to warn if a model call may belong to another run.
+"""
 
 
 def watch_tasks(loop: asyncio.AbstractEventLoop) -> None:

@@ -8,6 +8,10 @@ One task runs a *round* whenever something has changed. For example, an agent ra
 3. The child has ended after 4.9 s. So the round ends the child's wait first, and then the sleep.
 
 A wait is *abandoned* if the code that began it has returned without awaiting it.
+
+The poller (`WaitPoller`) updates the waits from the cluster. A wait `is_new` until the poller has created its child, or
+has looked for a queued message. It `has_event` once its message has come or its child has ended. Its `end_time` is the
+time of that event or its deadline `until`, whichever is earlier, in milliseconds on the run's clock.
 """
 
 import asyncio
@@ -47,6 +51,7 @@ class Waits:
         self._changed = asyncio.Event()
         self._open = OpenWaits()
         self.activity = StepActivity(gate, self._changed.set)
+        """Knows which steps are open, and which of them work instead of waiting."""
         self.slots = RunSlots(requests, held_run)
         self._poller = WaitPoller(requests, held_run.clock, self._open, self._changed.set)
         self._release = IdleRelease(held_run, gate, self._open, self._changed, replayed_steps)
@@ -181,7 +186,7 @@ class Waits:
 
     @property
     def is_idle(self) -> bool:
-        """Whether nothing happens in the run before a time, a message or the end of a child."""
+        """For tests that skip time: whether nothing happens before a time, a message or the end of a child."""
         waits = self._open.representatives()
         if self._changed.is_set() or time.monotonic() < self.activity.last_result_at + _TEST_REACTION_TIME:
             return False

@@ -1,7 +1,8 @@
 """Splits a value into plain JSON and a "shape", which has the types that JSON loses.
 
-`_typed_json_decoding.py` reverses that.
-A step's record stores both, so a new host gets the result with its Python types, and other readers get plain JSON.
+`_typed_json_decoding.py` reverses that. `to_json` returns only the JSON, for a reader that gets no shape.
+
+A step's record stores JSON and shape, so a new host gets the result with its types, and other readers get plain JSON.
 For example, `(1, date(2030, 1, 2))` becomes `[1, "2030-01-02"]` with the shape
 `{"parts": {"1": {"scalar": "date"}}, "built_in": "tuple"}`. A plain value has an empty shape. The fields of a shape:
 
@@ -63,7 +64,7 @@ class ClassesByName:
 
 
 class Splitter:
-    """Takes values apart, and collects what it learns about their classes."""
+    """Takes values apart. It collects `subclasses` and `lost` for `_step_results.py`, which warns of the losses."""
 
     def __init__(self, is_annotated: Callable[[type], bool] = lambda _: False) -> None:
         """A subclass of a built-in class is kept only if it is from `collections`, or an annotation names it."""

@@ -2,7 +2,8 @@
 
 `==` alone is too strict, because the annotation can ask for a conversion: for example, the sender may pass a dict for a
 dataclass. So unequal values are compared part by part, which also finds the location of a real difference. In all
-functions, `named` has the classes in the annotation of the nearest field.
+functions, `named` has the classes in the annotation of the nearest field, and `location` names the compared part for
+error messages, such as "the field items[0] of the result".
 """
 
 import dataclasses

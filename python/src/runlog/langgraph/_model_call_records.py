@@ -53,6 +53,7 @@ class UsageRecorder(BaseCallbackHandler):
     run_inline = True
 
     def __init__(self, store: StateStore, *, stores_instructions: bool) -> None:
+        # With `stores_instructions`, the log also gets the instructions of each call, and a preview of its reply.
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
         self._calls: dict[uuid.UUID, _ModelCall] = {}
         # The numbers of model calls continue after those of earlier hosts. All invocations of a run share the counter.
@@ -105,7 +106,9 @@ class UsageRecorder(BaseCallbackHandler):
             record |= call.mark
         if tokens := _tokens_of(message if isinstance(message, AIMessage) else AIMessage(""), call.settings):
             record["usage"] = [tokens]
+            # The run's total usage is computed from this list.
             self._execution.journal.usage.append(tokens)
+        # The store's next append takes the record from here.
         self._store.model_calls.append(record)
 
 

@@ -3,8 +3,8 @@
 The body is an error, one JSON value, or a stream of server-sent events. The JSON of such an event is a *frame*.
 
 A stream brings frames with the deltas "Take " and "a coat.". Each goes to `_format`, the parser for the provider's API,
-which publishes the text as live events. In the end, it merges the frames, and the step stores `frames` with "Take a
-coat.". From these, a later host generates a stream for its SDK.
+which publishes the text as live events. In the end, the parser merges the frames, and the step stores `frames` with
+"Take a coat.". From these, a later host generates a stream for its SDK.
 """
 
 import codecs
@@ -67,6 +67,7 @@ class ResponseReader:
 
     def has_outcome(self) -> bool:
         """Returns whether the outcome is known, also if the connection breaks now."""
+        # The parser `is_over` when the provider has said that no frame follows.
         return self._is_error or self._format.is_over
 
     def finish(self) -> StoredReply:

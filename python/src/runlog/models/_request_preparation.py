@@ -31,7 +31,7 @@ class PreparedRequest(NamedTuple):
 def prepare_request(run: Run[Any], request: Any, content: bytes) -> PreparedRequest:
     """Parses a request whose body is `content`. It raises for a model call that cannot be stored."""
     if response_id := polled_id(request):
-        # A poll passes through unless this run has started the response.
+        # A poll passes through unless this run has started the response, so that `by_id` has it.
         background = run._execution.singleton(BackgroundResponses).by_id.get(response_id)
         return PreparedRequest(request, poll_request(request, background) if background else None)
     content = _decompressed(request, content)
@@ -58,6 +58,7 @@ def _without_stale_thinking(run: Run[Any], request: Any, parsed: ModelRequest) -
     has_aws_signature = request.headers.get("authorization", "").startswith("AWS4-")
     if has_aws_signature:  # it covers the body, which therefore must not change
         return PreparedRequest(request, parsed)
+    # The result is None if no thinking is stale.
     new_body = run._execution.singleton(EarlierThinking).without_stale(parsed.body)
     return _with_body(request, new_body) if new_body else PreparedRequest(request, parsed)
 

@@ -30,10 +30,11 @@ class DelayedEvents:
         self.input_gate = InputGuardrailGate()
         """Holds the agent's first reply back until the input guardrails have passed."""
         self.tool_attempts: dict[str, Attempt] = {}
-        """The attempts of the tools that have begun on this host, by the ids of their calls."""
+        """The attempts of the tools that have begun on this host, by call id. `_durable_tools.py` adds them."""
         self.held_replies: list[JsonObject] = []
-        """The values of model steps, until the output guardrails have passed them."""
+        """The values of model steps, until the output guardrails have passed them. `_durable_model.py` adds them."""
         self.tool_results = DelayedToolResults(execution)
+        """The results that no step has published: of a tool with an output guardrail, or of a denied call."""
         self._execution = execution
 
     async def finish(self, result: RunResult) -> None:

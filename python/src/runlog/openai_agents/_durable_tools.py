@@ -43,6 +43,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
         return await _Call(invocation, tool, context, arguments).perform()
 
     durable = copy.copy(tool)
+    # The mark keeps this invocation from wrapping the function a second time.
     durable.on_invoke_tool = invocation.mark_durable(on_invoke_tool)
     durable.needs_approval = _approval_rule(tool)
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
@@ -81,6 +82,7 @@ class _Call:
     async def perform(self) -> Any:
         """Runs or replays the tool's step, and returns the output for the SDK."""
         value = await self._perform_step()
+        # If the step has held the result back from readers, this also passes it to `delayed_events`.
         outcome = read_outcome(self._invocation, self._id, value, self._replayed_record)
         # An error text does not match the tool's output schema, so the SDK must not validate it.
         if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
@@ -99,6 +101,7 @@ class _Call:
                 label=self._tool.name,
                 context=self._context.context,
                 repeat=self._tool.name not in invocation.caller.no_repeat,
+                # The step publishes its result for this call. Readers do not see the calls of an inner agent.
                 call_id=self._id if invocation.is_top_level else None,
                 timeout=self._timeout(),
                 recall=self._replayed_record.update,
@@ -140,6 +143,7 @@ class _Call:
 
         json_output = storable(self._tool, output)
         details = self._sdk_state.capture(attempt, output, json_output, usage)
+        # This returns the step's value. The details go into that value, or into the step's record.
         return store_outcome(self._invocation, self._tool, attempt, json_output, details)
 
 

@@ -82,6 +82,7 @@ def _with_the_users_agents(first: Agent[Any], result: RunResult) -> RunResult:
 @contextmanager
 def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterator[Agent[Any]]:
     """Yields the agent to run instead of the given one, and changes the options and a RunState for it."""
+    # `Invocation.step` sets `current_caller` while it runs the code of a tool, a handoff or a guardrail.
     caller = current_caller.get()
     if caller is None and context_of_caller().run(current_caller.get):
         warn_once("an agent in a thread without its tool's contextvars has no steps. Use asyncio.to_thread")

@@ -77,7 +77,8 @@ class OldCheckpointer:
     ) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
         """Yields a checkpoint and its ancestors, each with its messages.
 
-        It skips the ancestors if the id of the last message shows that the user has edited nothing.
+        `conversation` has the messages that runlog has for the chat. If the id of the last message shows that the user
+        has edited nothing, the ancestors are skipped.
         """
         messages = await self._messages(saved)
         yield saved, messages

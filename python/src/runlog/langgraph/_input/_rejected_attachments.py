@@ -2,7 +2,7 @@
 
 A user message stays in the graph's state, so one bad file would fail each later turn, too. This module replaces such
 files with a placeholder each time a value is loaded from a checkpoint. A state update would not work, because a reducer
-may only append.
+may only append. If a file no longer counts as rejected, for example with another model, this module puts it back.
 
 A file is recognized by its *name*, a digest of its content. But the user's code can convert a file, for example resize
 it, which changes its name. It can also change the id of a message. Suppose that the message `m1` of the conversation
@@ -28,6 +28,8 @@ class RejectedAttachments:
     """Replaces rejected attachments in loaded values."""
 
     def __init__(self, rejected: RejectedMessages | None = None) -> None:
+        # `rejected` is the set of the ids of the messages with a rejected file. It also has the `conversation`, and all
+        # its `files`, rejected or not. A file's `index` is that of its message.
         if rejected is None:
             rejected = RejectedMessages()
         self._originals = OriginalMessages(rejected)
@@ -38,6 +40,8 @@ class RejectedAttachments:
             (rejected.conversation[file.index]["id"], name) for file in accepted for name in _names_of([file])
         }
         self._rejected_names = _names_of(all_files) - _names_of(accepted)
+        # The names under which files were last sent (`sent_as`), if their original is accepted in some message. Only
+        # these names can be accepted again by `accept_resent_files`.
         accepted_originals = {file.name for file in accepted}
         self._converted_names_of_accepted = {file.sent_as for file in all_files if file.name in accepted_originals}
 
@@ -51,7 +55,8 @@ class RejectedAttachments:
             if role not in ("user", "human") or not isinstance(blocks, list):
                 continue
             message_id = field_of(message, "id")
-            self._originals.restore(message_id, blocks, self._is_rejected)  # an earlier run can have left placeholders
+            # An earlier run can have left placeholders. Put back the files that are no longer rejected.
+            self._originals.restore(message_id, blocks, self._is_rejected)
             if self._messages_with_rejected_file:
                 self._replace_rejected(message_id, blocks)
         return value

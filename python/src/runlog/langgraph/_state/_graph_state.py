@@ -5,14 +5,15 @@ An operation is a list of a name and arguments. For example, a node calls the to
     run r1    ["tool_pause", key, ...]     the tool raises an interrupt
               ["ask", ["i1"]]              the id of that interrupt
               ["writes", ...]              the node pauses, too
-              ["ask", ["i1"]]
+              ["ask", ["i1"]]              the id of the node's interrupt, which is the same
     run r2    ["tool_result", key, ...]    a person has approved, and the tool has run
               ["writes", ...]              the node has ended
               ["checkpoint", ...]
 
-`key` is a *call key*, which identifies the tool call in both runs. It is the node's namespace, and three more words. A
-*namespace* is the path of a graph or a node. It is empty for the outermost graph, and `|` separates nested levels. A
-*task* is one execution of a node. A *resume value* is a person's decision, which `interrupt()` returns.
+`key` is a *call key*, which identifies the tool call in both runs: `NAMESPACE CALL_ID CHECKSUM COUNT`. A *namespace* is
+the path of a graph or a node. It is empty for the outermost graph, and `|` separates nested levels. A *task* is one
+execution of a node. A *resume value* is a person's decision, which `interrupt()` returns. A *thread* is here the
+`thread_id` in LangGraph's config.
 """
 
 from collections import defaultdict
@@ -104,7 +105,7 @@ class GraphState:
         # Failed runs. Suppose that r2 fails after `pay` has begun, and the person then denies the call. A *rollback*
         # returns the state to the interrupt. But `pay` cannot be undone: it is an *effect*.
         self.effects: dict[str, JsonObject] = {}
-        """By tool call id: the fields of a `StartedCall`. Each stays until the graph has its result."""
+        """By tool call id: what became of the call (the fields of a `StartedCall`), until the graph has its result."""
         self.taken_back_messages: dict[tuple[str, str], TakenBack] = {}
         """By namespace and channel, until a checkpoint has these messages again."""
         self.republished_in: defaultdict[int, set[str]] = defaultdict(set)

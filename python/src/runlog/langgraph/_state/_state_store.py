@@ -61,7 +61,7 @@ class StateStore:
         self.deferred_operations: list[Operation] = []
         """Operations that need no append of their own. They go in front of the operations of the next commit."""
         self.model_calls: list[JsonObject] = []
-        """Step records of finished model calls, with their token usage. Any thread may add to the list."""
+        """Step records of finished model calls, with their token usage. `UsageRecorder` adds them, from any thread."""
         self._open_batch: Commit | None = None  # the newest commit, until its append begins
         self._lock = asyncio.Lock()  # held during the load and during each append
 
@@ -126,6 +126,7 @@ class StateStore:
     def _apply(self, record: JsonObject, run_id: str) -> None:
         encoded = encoded_operations(record)
         operations = self.format.decode(encoded) if encoded else []
+        # `withheld` has the hashes of the messages that were newly hidden. `_record_for` writes it.
         self.hidden_messages.read(record.get("withheld", ()))
         self.history.add(run_id, record, operations)
 
@@ -177,6 +178,7 @@ class StateStore:
         """Makes one append. `operations` is the JSON that `RecordFormat.split` has returned."""
         encoded = self.format.encode(operations)
         record = self._record_for(commit, encoded)
+        # This removes as many records from `model_calls` as fit into the append.
         events = [*take_model_calls(self.model_calls), *commit.events]
         make_corrections = functools.partial(self._correction_events, commit.corrections)
         await self.execution.commit(events, record, make_corrections if commit.corrections else None)
@@ -204,6 +206,7 @@ class StateStore:
             run_path(held_run.run_id, "/transcript"), scope="branch", retry_timeout=held_run.retry_timeout
         )
         events = correction_events(corrections, branch["messages"], held_run.run_id)
+        # The journal tracks which tool calls have begun or have a result, and corrections can change that.
         self.execution.journal.add_events(events)
         return events
 

@@ -2,7 +2,9 @@
 
 For example, a graph's state is `{"messages": [Q1, A1], "draft": D1}`. Its keys are *channels*. All three messages are
 known, and are not new when a node returns them. `Q1` and `A1` are in the *chat*, which is the channel `messages` of the
-outermost graph. `D1` is *hidden* if readers have not got it.
+outermost graph. `D1` is *hidden* if readers have not got it. The code that decides so adds it to `hidden`.
+
+If a node changes or removes a message that readers have, its copy also serves to build the *correction* for them.
 
 Each `namespace` here is the path of a running subgraph, such as `outer:TASK_ID|inner:TASK_ID`, or "" for the outermost.
 """
