@@ -64,7 +64,7 @@ export class Schedules {
 
   /**
    * @param {SchedulePage | undefined} page nothing if the user may not see it
-   * @param {boolean} allPaused
+   * @param {boolean} allPaused whether all agents are paused, which also pauses each schedule
    */
   draw(page, allPaused) {
     const cursors = this.#cursors;

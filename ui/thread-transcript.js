@@ -74,6 +74,7 @@ export class ThreadTranscript {
         html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === modelViewStart ? modelViewNote : nothing}`,
       more: this.#loadOlder,
     });
+    // The loader has a `head` if the user has chosen the run at which the branch ends. Then the queue is not shown.
     return html`<div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
       ${missingRunNote(branch)}
       ${messageList}

@@ -27,6 +27,7 @@ export class Batch {
   refused = [];
   /** Whether the last request got no response. */
   stalled = false;
+  /** The dialog sets this to stop the listing and the work. */
   stopped = false;
   /**
    * How many interrupts stay open in the runs of the filter, if that is known. A run ends when it raises an interrupt,
@@ -74,6 +75,7 @@ export class Batch {
   /** @param {boolean} included */
   includeInterrupts(included) {
     this.withInterrupts = included;
+    // The action chooses which of the listed runs need a request, so `total` can change.
     this.#rounds = this.action.rounds(included ? [...this.#interruptedRuns, ...this.#runs] : this.#runs, this.query);
     this.total = this.#rounds.flat().length;
     this.changed();

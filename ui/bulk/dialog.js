@@ -1,5 +1,5 @@
 // The dialog that cancels or retries all runs of a filter. It counts the runs, lets the user confirm, and shows the
-// progress.
+// progress. A `Batch` does the work, in the phases "counting", "asking" (for the confirmation), "working" and "over".
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { canCancelInterrupts, isUpgraded, mayAnywhere } from "../api/permissions.js";
 import { count, number } from "../text/format.js";
@@ -113,6 +113,7 @@ function confirmationTitle({ phase, action, total, openInterrupts }) {
 function confirmation(batch) {
   const { phase, action } = batch;
   const title = confirmationTitle(batch);
+  // A cancel leaves the interrupts of ended runs open (`leavesInterrupts`), unless the user includes them.
   const choice = phase === "asking" && action.leavesInterrupts ? interruptsChoice(batch) : nothing;
   return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${choice}`;
 }

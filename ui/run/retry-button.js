@@ -51,6 +51,7 @@ export class RetryButton {
   /** @param {Run} run as it is now */
   draw(run) {
     if ((run.status !== "failed" && run.status !== "lost") || !isUpgraded()) return nothing;
+    // `want` returns the loaded value, and starts the load at its first call. Its key is not needed here.
     const next = this.next.want("");
     if (next)
       return html`<a class="retried" href="/ui/runs/${encodeURIComponent(next.runId)}">Retried as ${next.runId}</a>`;

@@ -128,6 +128,7 @@ function itemDrawer(props, nameOf) {
     return tool ? `${tool.name} (${name})` : withoutHashes(name);
   };
   return (/** @type {StepNode} */ { step, depth }) => {
+    // A span is the time of one attempt. `waterfall` draws the spans as bars on the run's time scale.
     const spans = spansOf(step, now).map((span) => ({
       ...span,
       host: span.attempt.host ?? outline?.epochs.find((e) => e.epoch === span.attempt.epoch)?.holder,

@@ -133,6 +133,7 @@ export class Nodes {
     for (;;) {
       // Make one attempt. It returns the result, or sets `failure`.
       signal?.throwIfAborted();
+      // The wait for a slot extends the deadline, as long as other requests get responses.
       if (slots && !slots.take()) retries.deadline = await slots.wait(retries.deadline, signal);
       const nodeIndex = this.#currentIndex;
       const attempt = new Attempt(signal, retries.timeoutMs, nodeIndex, polls);
@@ -180,6 +181,7 @@ export class Nodes {
       if (!retries.allows(failure)) throw failure;
       isUnknown ||= hasUnknownOutcome(failure);
       const rejection = findProxyRejection(failure, isProxyResponse);
+      // This throws, unless `lookUp` finds that the cluster has carried the request out anyway.
       if (rejection) return resolveRejection(rejection, isUnknown, lookUp);
 
       // Move to the next node, and pause. `retries.next` throws if the time is over.
@@ -227,6 +229,7 @@ export class Nodes {
     const base = this.#urls[nodeIndex];
     // Some proxies decode a "/" inside an id, so a header repeats such a path.
     if (path.includes("%2F")) addPathHeader(headers, base, path);
+    // Tell the node which version of the cluster's rules this package knows, in a header or in the query.
     path = addClientLevel(headers, base, path);
     /**
      * @param {string} url

@@ -35,7 +35,7 @@ export class ChangeTracker {
   /** The highest `version` of a record so far. */
   #version = 0;
   /**
-   * The context objects, by the names of their options.
+   * The context objects, by the names of their options. The adapter of the framework sets them.
    * @type {Record<string, unknown>}
    */
   objects = {};

@@ -26,7 +26,12 @@ import { matcherOf } from "./prompt-attachment-matching.js";
 
 /** Gets the runs of a branch in their order, and updates the state of each attachment. */
 export class AttachmentVerdicts {
-  /** @type {AttachmentState[]} */
+  /**
+   * The attachments of the chat. The caller adds them before the first run, and reads their `rejection` after the last.
+   * While a file has a `rejection`, prompts leave it out. It has the `reason` and the `turn` (the index of the user
+   * message) of the failure, and counts the runs with `replies` since then. If it `isFinal`, there is no last try.
+   * @type {AttachmentState[]}
+   */
   files = [];
   #messages;
   /**
@@ -52,6 +57,7 @@ export class AttachmentVerdicts {
     this.#reviewLeftOut(leftOut, run, suspects);
     for (const suspect of suspects) {
       const { file, call } = suspect;
+      // This sets the file's `rejection`: at once, or after several failures if the evidence is weak.
       file.countFailure({
         call,
         turn,
@@ -83,6 +89,7 @@ export class AttachmentVerdicts {
       if (failedCall) {
         suspects.push({ file, call: failedCall });
       } else if (hasReplied) {
+        // The file has worked, and no failure of this run counts against it. That also removes its `rejection`.
         file.forgetFailures();
         file.isAccepted = true;
       }
@@ -113,7 +120,8 @@ export class AttachmentVerdicts {
       // The run has got the same error without the file. That means nothing if leaving it out has helped before.
       if (rejection.replies > 0) continue;
       if (failsWithoutAttachments) file.forgetFailures();
-      // The file may be innocent, and deserves a last try, unless a second bad file explains the error.
+      // The file may be innocent, and deserves a last try, unless a second bad file explains the error: one that is
+      // new to this model, or whose link the error quotes.
       else if (!suspects.some(explainsError)) rejection.isFinal = false;
     }
   }

@@ -128,6 +128,7 @@ export class Alignment {
       if (await this.#readStored(sent)) continue;
       // The event is new, so it stands for both sides. If it ends a text, no stored part of that may be left.
       this.#unmatched.texts.checkNoTextBefore(sent, sent);
+      // The replay has passed all stored notices, so forget those that it has not sent.
       this.#unmatched.notices.dropBefore(Infinity);
       return this.#addMissing(sent);
     }
@@ -142,6 +143,7 @@ export class Alignment {
   async #matchDelta(sent) {
     const { texts } = this.#unmatched;
     while (sent.matchedChars < sent.text.length) {
+      // `key` identifies the text. A match advances `sent.matchedChars`.
       if (texts.has(sent.key)) {
         texts.matchFirstSegment(sent);
         continue;
@@ -230,6 +232,7 @@ export class Alignment {
     // Parsing an event changes the streams, so this tries it on a copy.
     const streams = new ChunkStreams();
     streams.open = [...this.#storedStreams.open];
+    // `closes` has the keys of the streams that an event ends.
     const closedInLog = new ParsedEvent(sent.event, streams).closes;
     return closedInLog.some((key) => !sent.closes.includes(key));
   }

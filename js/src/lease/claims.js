@@ -58,7 +58,7 @@ export class Claims {
   #summarizeAboveChars;
   /** Identifies this call of `serve`. The cluster does not offer it a run again that it has given back. */
   #instance = crypto.randomUUID();
-  /** The most runs that the next claim requests. */
+  /** The most runs that the next claim should request. `serve` applies this limit to the `max` of `next`. */
   portion = minPortion;
   #hasClaimed = false;
   /** Aborts the requests that can follow the end of the claims: retries, and `leave`. */

@@ -16,7 +16,8 @@ import { eventsEndingCall } from "./step-outcome.js";
 /**
  * Stores the failure of a step.
  * @param {Outbox} outbox
- * @param {Subject} subject
+ * @param {Subject} subject the step. Only a tool has a `call`. `notes` is what the step adds to the run's terminal
+ *   event, and `context` what it has changed in the context object of its framework
  * @param {Attempt | undefined} attempt
  * @param {unknown} error
  * @param {string} [code] a reason for the failure other than an exception, such as a timeout. By default, the record
@@ -30,7 +31,8 @@ export function storeError(outbox, { name, call, notes, context }, attempt, erro
 }
 
 /**
- * Stores the failure of an attempt that is not the last one.
+ * Stores the failure of an attempt that is not the last one. `until` is the time of the next attempt, and `clock` lets
+ * another host convert that time to its own clock.
  * @param {Outbox} outbox
  * @param {Attempt} attempt
  * @param {{ name: string, until: number, clock?: import("../lease/clock.js").Stamp, error: unknown }} failure
@@ -84,6 +86,7 @@ export async function storeCutOff(outbox, attempt) {
  */
 async function storeFailure(outbox, record, result, attempt) {
   try {
+    // The outbox calls this function when the earlier events are in the log, so that their messages can be withdrawn.
     await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), serializeEvent(stepRecord(record))]);
     return record;
   } catch (error) {

@@ -25,6 +25,7 @@ export function callsToExecute({ messages, interrupts }, run, { isRequest, isYes
   const approved = [];
   for (const entry of interrupts) {
     const { payload } = resolutionOf(entry, run) ?? {};
+    // Only the interrupts that this run has resolved have a `toolCall`: the name and arguments that the approver saw.
     const isApprovalRequest = entry.toolCall && isRequest(entry.interrupt);
     if (!isApprovalRequest || denies(payload)) continue;
     const call = callToExecute(messages, entry, payload, isYes);
@@ -42,6 +43,7 @@ export function callsToExecute({ messages, interrupts }, run, { isRequest, isYes
  * @returns {ApprovedCall | undefined}
  */
 function callToExecute(messages, { interrupt, toolCall }, payload, isYes) {
+  // The conversation can have the call under another id than the interrupt, because transcripts add suffixes.
   const call = callIn(messages, interrupt.toolCallId);
   const id = call?.id ?? interrupt.toolCallId;
   const result = messages.findLast(({ toolCallId }) => toolCallId === id);
@@ -55,14 +57,17 @@ function callToExecute(messages, { interrupt, toolCall }, payload, isYes) {
     );
     return undefined;
   }
+  // `logged` has the conversation's own versions of the call, which can differ from what the approver saw.
   const allCalls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
   const logged = allCalls.filter((candidate) => candidate.id === id).map((match) => match.function);
+  // A closed call cannot run: the conversation lacks it, or has a denial as its result.
   const isClosed = !call || result !== undefined;
   return { ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed };
 }
 
 /**
- * Returns an approval of the run whose interrupt is not in a list.
+ * Returns an approval of the run whose interrupt is not in a list. If the whole thread lacks the interrupt, its run was
+ * deleted, and the caller fails this run.
  * @param {Json[]} interrupts
  * @param {ResumingRun} run
  * @param {(payload: any) => boolean} isYes

@@ -45,6 +45,7 @@ import { summarize } from "./summary-steps.js";
 export class Steps {
   #heldRun;
   #options;
+  /** The objects that all steps share, such as the `journal` and the `outbox`, which is the append queue. */
   #parts;
   #startup;
   #pendingSteps;
@@ -172,6 +173,7 @@ export class Steps {
   async call(agent, contextOf) {
     this.hasAgent = true;
     if (mayHaveRecords(this.#heldRun)) {
+      // Unlike `ready`, this reads only the step records.
       await this.#parts.journal.peek();
       if (this.#parts.journal.hasRecords) await this.ready();
     }
@@ -233,6 +235,7 @@ export class Steps {
     if (returned) {
       for (const check of completionChecks(this.#parts, this.#agentScope)) await check;
     }
+    // A scope's `notes` are what it adds to the terminal event, such as interrupts.
     return finishedEvent(this.#heldRun, this.#agentScope.notes, this.usage);
   }
 

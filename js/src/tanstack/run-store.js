@@ -17,6 +17,7 @@ import { recordOf, toMetadata } from "./run-record.js";
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["runs"]}
  */
 export function runStore(log) {
+  // Adds the prefix of the client's tenant to ids (`inCluster`, `sent`), and removes it again (`received`).
   const tenant = log._tenant;
   /**
    * @param {string} runId
@@ -49,6 +50,7 @@ export function runStore(log) {
       const run = await log.run(runId);
       if (!run) return;
       const { changes, runToEnd } = planUpdate(log, runId, run, fields);
+      // With `tanstackEnded`, readers trust the record's status. Otherwise that of an ended run comes from the log.
       if (Object.keys(changes).length > 0)
         await patch(runId, { tanstack: toMetadata(changes), ...(runToEnd && { tanstackEnded: true }) });
       if (runToEnd) await endIdleRun(runToEnd, fields);
@@ -91,7 +93,7 @@ async function listRecords(log, filter) {
 
 /**
  * Decides which fields an update writes into the record, and whether this store must end the run. Usually it writes all
- * Decides which fields an update writes into the record, and whether this store must end the run.
+ * fields, and ends nothing. Only a final status for an open run needs more, which depends on who holds the lease.
  * @param {Client} log
  * @param {string} runId
  * @param {RunInfo} run

@@ -82,10 +82,13 @@ async def _fail_or_offer_to_other_code(hosted: HostedRun, reason: RunlogError) -
 async def _offer_to_other_code(hosted: HostedRun, reason: RunlogError) -> bool:
     """Leaves a run whose records this code cannot follow to other hosts. It returns False if the run must fail."""
     # Only diverged steps can fit the code of another host, and only a claimed run is offered to other hosts.
+    # A crash test (`probe.is_test`) lets the run fail instead.
     if reason.code != "steps_diverged" or not hosted.held_run.claim or hosted.held_run.probe.is_test:
         return False
+    # A cluster below this level cannot take a run back.
     if not await hosted.host.levels.has(LEVEL_11_JOBS):
         return False
+    # With this record, the next host does not count this one as a death.
     hosted.writer.add_after_stop(step_record({"released": True}))
     await hosted.writer.drain()
     return await hosted.host.leases.give_back(hosted.held_run, reason.detail)

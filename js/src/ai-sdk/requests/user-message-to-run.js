@@ -30,6 +30,7 @@ export async function sendUserMessage(log, request, knownThread) {
   // A cluster of an older version, below `claimsLevel`, cannot queue runs.
   const [thread, canQueue] = await Promise.all([knownThread ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread);
+  // `unqueued` has the queued runs that an edit replaces, the oldest first.
   const editsQueue = plan.unqueued.length > 0;
   let runId = plan.repeats; // the existing run of a repeated request
   runId ??= await (editsQueue
@@ -61,7 +62,11 @@ function editQueued(log, request, thread, { unqueued: replacedRuns }) {
 }
 
 /**
- * Creates the run that appends the user message to the branch, or begins a new branch with it.
+ * Creates the run that appends the user message to the branch, or begins a new branch with it. From the plan:
+ * - `rewrite` is the branch that the run continues or changes. `rewrite.logged` has its messages as UI messages.
+ * - `earlier` is the conversation before the new messages (`added`). Its unchanged messages are objects of `logged`.
+ * - `replacesTurns` says that the newest branch loses turns, as after an edit.
+ * - `openInterrupts` are those that the new run cancels with its `resume`.
  * @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>}
  */
 async function startTurn(
@@ -71,6 +76,7 @@ async function startTurn(
   { parent: rewrite, before: earlier, results: toolOutputs, added, replaces: replacesTurns, dismissed: openInterrupts },
   canQueue,
 ) {
+  // `asking` has the options of a route handler, if one sends the request. `shown` has the frontend's messages.
   const { asking, shown = [] } = request;
   const previous = earlier.at(-1);
   // `messages` is what the log lacks of this conversation, and ends with the user message. If logged messages change,
@@ -81,6 +87,7 @@ async function startTurn(
   // calls, so the outputs go just before the user message. Otherwise the calls are logged, and the outputs go first.
   messages.splice(branchPoint ? -1 : 0, 0, ...toolOutputs);
   // A previous reply that the log lacks is a row of the app's own table. The frontend can have outputs for it, too.
+  // `withRowVersion` marks them, so that the app does not drop the next save of that row as outdated.
   if (previous?.role === "assistant" && !rewrite.logged.includes(previous))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, previous), thread));
 

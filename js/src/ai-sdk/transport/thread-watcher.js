@@ -52,6 +52,7 @@ export class ThreadWatcher {
       if (!this.#stop.signal.aborted) onError(error);
     };
     this.view = new ChatView(log, conversation, chat, options, this.onError, this.#readOptions);
+    // `loaded` is the part of the thread's history that the chats show. The option `turns` limits it.
     if (conversation.loaded.turns !== turns) conversation.loaded = new LoadedHistory(log._nodes, turns);
     conversation.watchers.add(this);
     const firstLoad = this.#load(true);
@@ -140,7 +141,7 @@ export class ThreadWatcher {
       // If the user has pressed stop, wait until that run has ended.
       await conversation.stopped;
       const thread = await readThread(conversation.nodes, conversation.threadId, this.#readOptions);
-      const [run] = thread.runs;
+      const [run] = thread.runs; // the newest one
       // A reply that was finished before the watch began is shown as history. Mark it, so that it is not streamed.
       if (isFirstLoad && run?.ended) this.view.streamed.add(run.runId);
       if (isFirstLoad && !run) this.view.isDeleted = await wasDeleted(conversation.nodes, thread, this.#stop.signal);
@@ -157,6 +158,7 @@ export class ThreadWatcher {
       // If no request has changed since `#showOutage`, the chat's error is still that of the outage.
       if (this.#outageVersion === version) this.view.chat.clearError();
       this.#outageVersion = undefined;
+      // This calls the app's `onQueue` if the queued messages have changed.
       this.view.reportQueue(thread);
       update?.();
       if (failure) this.view.join(failure);

@@ -98,6 +98,7 @@ export class ToolCallTranslator {
     this.#callsOfStep = [];
   }
 
+  /** Yields the END events that were delayed for the calls that the provider executes. */
   *finishStep() {
     for (const call of this.#calls.values()) if (call.delayedEnd) yield* this.#close(call);
   }

@@ -38,6 +38,7 @@ export class ChunkJoiner {
     const joined = this.#choicesByIndex.get(index) ?? { fields: emptyObject(), delta: emptyObject(), calls: [] };
     this.#choicesByIndex.set(index, joined);
     const { tool_calls, ...output } = delta ?? {};
+    // `overlay` replaces earlier values, but not with null. `mergeDelta` adds to them, for example to a text.
     overlay(joined.fields, { index, ...otherFields, finish_reason: finish_reason || null });
     mergeDelta(joined.fields, { logprobs });
     mergeDelta(joined.delta, output);

@@ -51,6 +51,7 @@ export function matchCallOfThisRun(caller, invocation) {
   const { calls, isCertain } = findCandidates(scope, invocation, unexpectedId);
   if (calls.length === 0) return undefined;
   const call = preferredCall(scope, calls);
+  // `id` is the call's id in the conversation. The library can know it under another one, the `sentId`.
   const idInLibrary = call.sentId || call.id;
   const awaitsApproval = steps.asksAbout(idInLibrary);
   if (awaitsApproval) throw notApprovedError(call.id, "pending");
@@ -91,6 +92,7 @@ const gotResultFromRequest = ({ steps, scope }, id) =>
 function findCandidates(scope, { name, args, id }, unexpectedId) {
   const expected = expectedCallsOf(scope);
   if (unexpectedId !== undefined && mayServeCallOfOtherScope(scope, unexpectedId)) {
+    // This scope has not got the reply with that call, so the candidate is made from the invocation.
     const unknownReply = { deliveredAt: 0, calls: [] };
     return { calls: [{ id: unexpectedId, name, args, isSilent: false, reply: unknownReply }], isCertain: true };
   }

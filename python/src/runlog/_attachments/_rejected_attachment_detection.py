@@ -36,6 +36,8 @@ class RejectedAttachmentDetector:
         sent = [attachment for attachment in existing if _was_sent(attachment, turn)]
         left_out = [attachment for attachment in existing if attachment not in sent]
 
+        # `record_outcomes` marks the attachments that have worked, and returns the suspects: each is an attachment with
+        # a rejected call that had it.
         suspects = most_likely(record_outcomes(run, sent, self._messages), self._messages)
         self._review_placeholders(run.calls, left_out, suspects)
         for suspect in suspects:
@@ -60,6 +62,7 @@ class RejectedAttachmentDetector:
             attachment.reject(call.reason, turn, is_certain=is_certain)  # certainty makes the placeholder final
 
     def _is_unlikely(self, suspect: Suspect) -> bool:
+        """An attachment `is_accepted` if a run has succeeded with it, and had no rejection that counts against it."""
         attachment, call = suspect
         return call.reason in self._unrelated_reasons or call.blamed == "setting" or attachment.is_accepted
 

@@ -67,6 +67,7 @@ class Leases:
 
     @functools.cached_property
     def _cancels(self) -> CancelWatch:
+        """The long poll that tells the held runs at once when they are cancelled."""
         return CancelWatch(self._nodes, self._holder, self._held_runs)
 
     def lease_fields(self) -> JsonObject:

@@ -62,6 +62,7 @@ def _index_events(journal: Journal, envelopes: Iterable[EventEnvelope], tail: fl
             events.wait_offsets.append(offset)
         elif not event["type"].endswith("_CONTENT"):  # no step record refers to a streamed delta
             events.by_offset[offset] = event
+        # The journal notes which tool calls have started, and which have results.
         journal.add_events([event], offset)
         _track_open_streams(journal.withdrawals, event)
     return events
@@ -86,7 +87,7 @@ def complete_from_events(record: JsonObject, offset: int, events: dict[int, Json
     """Adds the data that a record omits because the events right before it contain that data.
 
     The value of a record with `emitted` refers to strings in that many events. A record with `result` belongs to a
-    tool, and its value is the content of the preceding TOOL_CALL_RESULT.
+    tool, and gets the field `content` from the preceding TOOL_CALL_RESULT.
     """
     before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
     if "emitted" in record:

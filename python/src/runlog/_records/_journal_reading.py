@@ -24,6 +24,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     journal = Journal()
     events = await read_run_events(nodes, held_run, journal)
     records = await _read_records(nodes, held_run, resumes=journal.has_decisions)
+    # The duration of the replay is measured from the arrival of the first records.
     journal.first_read_at = records.first_read_at
     _index_records_of_other_runs(journal, held_run, records)
     _index_records_of_this_run(journal, held_run, records, events)
@@ -55,12 +56,14 @@ def _index_records_of_other_runs(journal: Journal, held_run: HeldRun, read: Step
 def _index_records_of_this_run(journal: Journal, held_run: HeldRun, read: StepRecords, events: RunEvents) -> None:
     """Adds the run's own records to the journal."""
     rows = read.rows
+    # A read-only run is a replay by `Client.check`, which has no lease.
     if held_run.is_read_only:  # the run's real host can have appended more since the events were read
         rows = _rows_before(events.tail, rows)
     for offset, epoch, time, record in rows:
         if "clock" in record:  # it has the end of a wait, by the clock of the host that has stored it
             held_run.clock.convert(record)
         _index_usage_and_stored_keys(journal, record)
+        # A record that belongs to no step has no name. `records_by_scope` gives the order of the replay.
         if name := journal.add_record(record, offset):
             journal.records_by_scope[scope_of(name)].append(TimedRecord(record, epoch, time))
         if _is_progress(record) and ("emitted" in record or "result" in record):

@@ -38,6 +38,7 @@ class Wait:
 
     name: str
     surroundings: Surroundings
+    """The steps and the parts of a framework around the wait. They decide whether the host may release the run."""
     until: int | None = None
     """The time at which the wait ends at the latest."""
     has_lost_race: Callable[[], bool] | None = None

@@ -87,6 +87,7 @@ class StreamedReplies:
             reply.message.withdraw()
 
     def mark_as_node_output(self, namespace: str) -> None:
+        """Records that a node has returned nothing. `_message_events.py` then ends its texts as real replies."""
         for reply in [*self._replies.values()]:
             reply.is_node_output |= reply.namespace == namespace
 
