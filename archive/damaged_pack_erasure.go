@@ -40,6 +40,7 @@ func (s *session) eraseInDamaged(ctx context.Context, stale []fsm.Pack, erased u
 
 // delaysErasure reports whether more deletions would have left the archive if the pack were not stale.
 func delaysErasure(a *fsm.ArchiveState, pack *fsm.Pack, erased uint64) bool {
+	// Erasable returns the log index up to which deletions have left the archive, given the time since which a pack is stale.
 	const noStalePack = 0
 	return a.Erasable(erased, pack.StaleSince) < a.Erasable(erased, noStalePack)
 }

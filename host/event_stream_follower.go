@@ -25,7 +25,8 @@ type follower struct {
 	stop       context.CancelFunc
 }
 
-// follow sends the session's messages from a position until f.ctx ends. If r is not nil, it first sends that replay.
+// follow sends the session's messages from a position until f.ctx ends. If r is not nil, it first sends that replay: what a
+// client gets again when it loads or resumes the session.
 func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	if r != nil {
 		from = f.sendReplay(from, r)

@@ -35,6 +35,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	run.scribe = t.run.scribe.Continue(run.id(), run.handle.Epoch())
 	// First store that the agent is about to get the decision, so that the next host knows it if this one dies.
 	if run.markHanded(t.nativeID) != nil {
+		// If a cancel was requested, this ends the run as cancelled. Otherwise this host only stops writing to it.
 		run.endAfterStop()
 		return true
 	}
@@ -45,6 +46,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	}
 	runHasStopped := run.ctx.Err() != nil // a client has stopped it, or this host has lost its lease
 	if err != nil || runHasStopped {
+		// This asks the agent to end the turn, and sets t.stopped.
 		t.stopLocked()
 	}
 	if t.stopped {
@@ -58,6 +60,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 		return nil
 	})
 	request.respond(response)
+	// If another permission request is queued, it ends this run with the next interrupt.
 	t.raiseInterrupt()
 	t.signalResumed()
 	return true

@@ -140,6 +140,7 @@ func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, st
 	if err != nil {
 		return false, err
 	}
+	// The response has the agent's modes and options, which a client gets when it loads the session.
 	s.setOpenResponse(response)
 	// session/resume replays nothing, so the host must guess. The agent knows the conversation if the session was last used on this
 	// host, and nothing suggests that the agent died before it saved the last prompt.

@@ -8,6 +8,9 @@ import (
 // A claim is a host's request for runs. This file makes an offer for each run that claims can get, now or after its present host.
 // When the state machine reports a change that matters to claims, such as an expired lease, the Lessor retracts the run's offer and
 // makes a new one. Such a report is a view, and its Offer.Order is 0 if no claim can get the run.
+//
+// An offer also carries the run's "company" from one view to the next. If the run's host has died, that is the number of runs
+// on the host that could have crashed it. With it, the cluster narrows down the guilty run (crash_loop.go).
 
 // offer is a run that claims can get, now or after its present host.
 type offer struct {
@@ -18,7 +21,7 @@ type offer struct {
 	lease    *leaseOwner     // while its lease is held or has expired
 
 	enqueued bool         // it is in a tree
-	company  int32        // how many runs could have caused the death of its host (crash_loop.go), or noDeath, or companyUnknown
+	company  int32        // noDeath while its host is not known to have died. companyUnknown if the number is not known
 	promised *Waiter      // the claim for which it was picked, until that claim is applied
 	counted  places.State // how it counts in the slots of its agent
 	givenUp  bool         // its host has released it with a takeover window of 0, which asks the cluster to end it
@@ -37,6 +40,7 @@ func (o *offer) thread() event.ThreadID { return event.ThreadID(o.name) }
 func (o *offer) run() places.Run { return places.RunOf(o.thread(), o.dispatch, o.item.state) }
 
 // claimable reports whether the run is ready, provided that its limit and its agent have a free slot.
+// Deferred says that the run waits for its turn in its thread, or for a time, a message or a call.
 func (o *offer) claimable() bool {
 	return o.item.state != event.LeaseStateHeld && !o.item.cancelRequested && !o.dispatch.Deferred() && !o.givenUp
 }
@@ -66,6 +70,7 @@ func (it *leaseItem) offerMatches(v *event.LeaseView) bool {
 
 // retract removes an item's offer, before the item changes to v. It returns the company for the next offer.
 func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
+	// If the run waits for the end of a pause of its takeover window (it.parked), it no longer does.
 	l.windowPauses.unpark(it)
 	o := it.offer
 	if o == nil {
@@ -94,6 +99,7 @@ func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 		return
 	}
 	o := &offer{item: it, dispatch: v.Offer.Dispatch, since: v.Offer.Since, company: company}
+	// A node covers the threads from name to last. That of an offer has only one thread.
 	o.node = node{name: string(v.Offer.Thread), last: string(v.Offer.Thread), rank: o.rankAt(v.Offer.Order), of: o}
 	o.givenUp = it.state == event.LeaseStateReleased && it.windowMs != nil && *it.windowMs == 0
 	if v.State.Placed() { // the lease is held or has expired
@@ -107,6 +113,7 @@ func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 // crashed their hosts, and must be kept apart, come first. Priority orders only the others.
 func (o *offer) rankAt(order uint64) rank {
 	s := o.suspicion()
+	// AtOnce is how many suspects the run's host may have. 0 means any number.
 	mustBeKeptApart := s.AtOnce != 0
 	switch {
 	case !mustBeKeptApart:

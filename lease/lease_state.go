@@ -35,6 +35,7 @@ type leaseItem struct {
 	tenantHost bool          // the host of this epoch serves only the run's tenant: see [hostID]
 	deferred   bool          // [holders.deferExpiry] has had its one chance since the last renewal
 
+	// If a verdict leaves the item unchanged, notBefore delays the next one. changedWhilePending shows that it has changed.
 	pending             bool // [Lessor.Due] has returned a verdict, and its result is not known yet
 	changedWhilePending bool
 	notBefore           time.Duration // earliest time of the next verdict

@@ -8,7 +8,11 @@ import (
 )
 
 // This file learns which hosts are alive from their claims, their requests for runs. A host is alive while it has an open claim, and
-// for one lease time after that. A run that a live host could claim does not fail for lack of a host, so that time is a [windowPause].
+// for one lease time after that.
+//
+// A run fails if no host takes it within its "takeover window". But it must not fail while a live host could claim it. So the
+// life of a host is a [windowPause], a time in which these windows do not count. A run that waits for the end of a pause is
+// "parked" at it.
 //
 // Say the process i7 of the host "worker-1" claims the runs of the agent "mail" in the threads "acme:…". Those threads are the
 // claim's reach. The claim keeps three presences alive:
@@ -41,7 +45,8 @@ type host struct {
 	id    hostID
 }
 
-// presence says until when a holder, a group or an instance is alive.
+// presence says until when a holder, a group or an instance is alive. That time is the field until of its pause.
+// [windowPauses.begin] sets it to forever, and [windowPauses.endAfter] gives it an end.
 type presence struct {
 	windowPause
 	claims   int           // how many of its claims are open. While there is one, until is forever

@@ -9,6 +9,7 @@ import (
 
 // A verdict is a command that the leader proposes when a time is over. This file says which verdict a run or lock gets next, and
 // builds the command. In the names of commands, "lapse" means that a lease expires, and "expire" that a run ends without a host.
+// The takeover window is the time for which a run may be without a live lease.
 
 // nextVerdict returns the next verdict and its time. false means that no verdict will come unless the item changes.
 func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok bool) {
@@ -38,7 +39,8 @@ func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok boo
 	return event.KindExpireRun, it.windowEnd, true
 }
 
-// command returns the verdict as a command, with the epoch and tail that it is based on. [Lessor.dueGivenBack] also calls it.
+// command returns the verdict as a command, with the epoch and tail that it is based on. FailGivenBack comes only from
+// [Lessor.dueGivenBack]: it fails a run that hosts have given back, when no other host is left.
 func (it *leaseItem) command(verdict event.Kind) event.Command {
 	switch verdict {
 	case event.KindLapseLock:

@@ -68,8 +68,11 @@ func withSummary(short ShortConversation) ShortConversation {
 	cut := findCut(all[:summaryAt], firstAfterCut(t))
 	covered, notCovered, newer := all[:cut], all[cut:summaryAt], all[summaryAt+1:]
 
+	// Instructions and the calls whose outcome the summary cannot know survive. Abandoned calls do not: they are older than
+	// the previous summary, and have neither a result nor an interrupt.
 	instructions, survivingCalls := t.summary.survivors(covered, t.summary.abandonedCalls(all[:summaryAt]))
 	if short.newerRules {
+		// Providers require the reasoning and the other parts of a reply beside its calls.
 		survivingCalls = withWholeReplies(covered, survivingCalls)
 		short.LastAnswer = lastReplyID(all[:summaryAt])
 	}

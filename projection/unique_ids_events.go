@@ -32,6 +32,7 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 	case event.TypeToolCallArgs, event.TypeToolCallEnd:
 		r.call(f, fToolCallID)
 		if f.withdraws() && f.has(fToolCallID) {
+			// Remember that the call has left the transcript, so that the folds ignore a later result for it.
 			n.withdraw(callIDs, n.call(string(f.key(fToolCallID))))
 		}
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk, event.TypeReasoningMessageStart, event.TypeReasoningMessageChunk:
@@ -69,6 +70,7 @@ func (n *uniqueIDs) edits(f *eventFields) []edit {
 	case event.TypeMessagesSnapshot:
 		r.list(f.get(fMessages), inSnapshot)
 	case event.TypeRunFinished:
+		// The outcome names the calls for which the run waits.
 		r.outcome(f)
 		n.ended = true
 	case event.TypeRunError:

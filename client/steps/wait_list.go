@@ -52,6 +52,7 @@ func (ws waits) firstOver(now time.Time) (first *wait) {
 		at := w.overSince(now)
 		// If the scope is about to continue a wait of an earlier host, that one may have ended first.
 		heldBack := w.scope.resuming != 0
+		// A wait is unwanted if its step is about to give up, for example because its context has ended.
 		if at == noTime || heldBack || w.unwanted() {
 			continue
 		}

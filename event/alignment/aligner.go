@@ -89,7 +89,8 @@ func (a *Aligner) Take(ctx context.Context, e event.Event) (Verdict, error) {
 // End says that the replay has ended, which can be after any event. All waiting events are then ready.
 func (a *Aligner) End() {
 	a.ended = true
-	// A replay that has gone beyond the log's end has left out the stored CUSTOM and RAW events that it has not sent.
+	// A replay that has gone beyond the log's end has left out the stored CUSTOM and RAW ("live") events that it has not sent.
+	// They now count as skipped.
 	if a.ahead.caughtUp() && (len(a.ready) > 0 || a.appended > 0) {
 		a.skipAllLive()
 	}
@@ -105,6 +106,7 @@ func (a *Aligner) Ready(most, maxBytes int) []event.Event {
 	var events []event.Event
 	size := 0
 	for _, it := range a.ready[:min(most, len(a.ready))] {
+		// Leave out the part of the event's delta that the log has already.
 		e := it.rest()
 		if size += len(e.Raw); len(events) > 0 && size > maxBytes {
 			break

@@ -33,6 +33,7 @@ func (o *Overlay) DropRun(r *Run, kept bool) {
 	o.Relabel(r) // so that the flush removes the run from the index of labels
 	o.Mark(r.SID, changeDeleted, 256)
 	o.Runs[r.SID] = nil
+	// The flush marks the runs in Doomed, and a background sweep removes their keys later.
 	o.Doomed[r.SID] = deletedRun{r.Thread, r.Parent, r.Status, kept, EndedKey(r)}
 }
 

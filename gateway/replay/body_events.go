@@ -28,6 +28,7 @@ type eventStream struct {
 func (s *eventStream) readPiece() piece {
 	var p piece
 	for size := 0; len(p.events) < event.MaxBatchEvents && size < batchBytes; {
+		// scan returns the next complete event in the buffer, or nil if more bytes must be read first.
 		raw, err := s.scan()
 		if err == nil && raw == nil {
 			if len(p.events) > 0 {
@@ -81,7 +82,7 @@ func (s *eventStream) read() error {
 		return nil // the next call returns the error again
 	case !errors.Is(err, io.EOF):
 		return request.BodyError(err)
-	case s.open > 0:
+	case s.open > 0: // the number of open brackets
 		return s.invalid("the event is cut short")
 	case s.array && !s.arrayClosed:
 		return s.invalid("the array ends without ]")

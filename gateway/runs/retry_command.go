@@ -29,7 +29,7 @@ func Retry(ctx context.Context, state *replica.State, planner RetryPlanner, fold
 	return cmd, err
 }
 
-// RetryKept is [Retry] with [event.RetryNote.RetryKept].
+// RetryKept is [Retry] with [event.RetryNote.RetryKept]: the "kept failures" of [retryWith] run again, too.
 func RetryKept(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
 	cmd, _, err = retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force, RetryKept: true})
 	return cmd, err

@@ -11,7 +11,8 @@ import (
 )
 
 // A retry is a new run that continues failed runs, its "chain". Its host replays their step records ([Retried]), so finished steps do
-// not run again. This file decides whether there can be a retry, and what it begins with.
+// not run again. This file decides whether there can be a retry, and what it begins with. It also finds the steps whose child
+// runs the retry must not continue ([Outrun]).
 //
 // For example, "reserve" succeeds, "charge" fails, and the agent throws in the middle of a message. The plan says that "charge" is the
 // cause, and that transcripts leave the half message out. If the agent has called "unreserve" before it threw, the stored result of

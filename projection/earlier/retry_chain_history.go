@@ -54,6 +54,7 @@ func readChain(log Log, chain []*Run, nextNote event.RetryNote) (_ *chainHistory
 			return nil, err
 		}
 		recordsBefore := len(history.records)
+		// This adds the run's step records to history.records.
 		if err := history.read(log, r, isFirst); err != nil {
 			return nil, err
 		}
@@ -100,6 +101,7 @@ func (history *chainHistory) undoFailures(r *Run, stalled bool) {
 			history.results[id] = false
 		}
 	}
+	// The timeline notes when the records were undone, because a retry from an earlier step can bring them back.
 	history.timeline.addRetry(history.records, history.output.openCalls)
 	history.records = slices.DeleteFunc(history.records, func(rec *retryRecord) bool { return rec.undone })
 }

@@ -12,6 +12,11 @@ import (
 //
 // For example, after the steps plan, search and write, a retry from search keeps only the result of plan. The messages and tool calls
 // of search and write leave the transcript, and sleeps start again. Activities, state, progress and the count of tokens stay.
+//
+// The timeline has all records of the chain, also those that earlier retries have undone. It gives each event a position: the
+// number of records before it. So an event lies after the cut if its position is higher than the cut.
+// Beside it, history.records is what the retry's host gets. history.calls and history.results say by id whether the chain has
+// made a tool call, and whether that has a result.
 
 // Cut describes what lies after the cut.
 type Cut struct {
@@ -59,6 +64,7 @@ func (history *chainHistory) rewindToCut(resumes bool) error {
 
 // withdrawMessages returns the ids of the messages that were not complete at the cut. The retry removes them from the transcript.
 func (history *chainHistory) withdrawMessages(cut int) []string {
+	// last is the position of the message's last event. The messages that the failed run has left open are in the set already.
 	for id, last := range history.timeline.messages {
 		if last > cut {
 			history.output.openMessages[id] = true
@@ -72,6 +78,8 @@ func (history *chainHistory) withdrawMessages(cut int) []string {
 // such call, because models reuse ids.
 func (history *chainHistory) withdrawCalls(cut int) (ids []string) {
 	for id, uses := range history.timeline.calls {
+		// uses has the calls with this id, the oldest first. madeAt is the position at which a call was complete, or beforeChain
+		// if a run before the chain has made it. timeline.withdraw removes the newest of them.
 		for i, use := range slices.Backward(uses) {
 			isOpen := history.output.openCalls[id] && i == len(uses)-1
 			if !isOpen && use.madeAt <= cut {

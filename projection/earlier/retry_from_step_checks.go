@@ -23,7 +23,8 @@ func (t *timeline) irreversibleAfter(cut int, resumes bool) (step string, found 
 			return rec.name, true
 		}
 	}
-	// A call such as c1 can also get its result from an event, without a record.
+	// A call such as c1 can also get its result from an event, without a record. The position of an event, such as madeAt, is
+	// the number of records before it. So an event at the position cut precedes the cut.
 	spansCut := func(u *callUse) bool { return u.madeAt <= cut && u.resultAt > cut }
 	for _, id := range slices.Sorted(maps.Keys(t.calls)) {
 		if slices.ContainsFunc(t.calls[id], spansCut) {
@@ -78,5 +79,6 @@ func needsForce(rec *retryRecord, from string) bool {
 		isPartOfChosenStep := strings.HasPrefix(rec.name+"/", from+"/")
 		return !isPartOfChosenStep
 	}
+	// An interruption says that the step was cut off, so nobody knows whether it had its effect.
 	return rec.kind == interruption
 }

@@ -13,6 +13,7 @@ import (
 )
 
 // This file sends the spans of several ended runs to the collector in one request, and counts what became of each run.
+// The checkpoint is the offset in the stream of changes at which the export continues.
 
 // keepFor is how long a run waits for the collector. It waits in the stream of changes, so that costs no memory.
 const keepFor = 10 * time.Minute
@@ -51,6 +52,7 @@ func (e *exporter) exportBatch(ctx context.Context, next event.Offset, changes [
 		return err
 	}
 	e.dropped.WithLabelValues(droppedUnreadable).Add(float64(unreadable))
+	// This moves the checkpoint, and also tells the other nodes, so that a new leader can continue there.
 	e.advance(next)
 	return nil
 }

@@ -26,7 +26,7 @@ func (c comparison) inEffects() *difference {
 		case len(got) != len(want):
 			return &difference{text: c.counts(e.name, e.line)}
 		case !slices.Equal(got, want) && c.again != nil && slices.Equal(want, c.again.keysOf(e.name)):
-			// Only the keys differ. That counts if both trials without a crash agree on them, because they are random otherwise.
+			// Only the keys differ. That counts if both trials without a crash (want and again) agree on them. Otherwise they are random.
 			// The message names the line of the call in the user's program: that from got, if it has one.
 			subject := fmt.Sprintf("The effect %q%s has the key", e.name, cmp.Or(c.got.effects.named(e.name).line(), e.line))
 			return &difference{text: c.but(subject, show(without(got, want)[0]), show(without(want, got)[0]))}

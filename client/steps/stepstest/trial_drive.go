@@ -91,10 +91,12 @@ func (t *trial) poll(ctx context.Context) (r *idleState, err error) {
 	if r.runs, err = t.runs(ctx); err != nil {
 		return nil, err
 	}
+	// For example, this gives the test's decisions to pending interrupts, and releases a lease of the dead host.
 	if moved, err := t.advanceRuns(ctx, r.runs, onHost); moved || err != nil {
 		return nil, err
 	}
 	for _, w := range onHost {
+		// Rests reports whether the agent only waits, and when its earliest timer is due.
 		due, onlyWaits := w.state.Rests()
 		if !onlyWaits || w.state.HasNews(ctx) { // news: a message or a child has ended a wait
 			return nil, nil

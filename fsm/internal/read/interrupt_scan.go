@@ -23,6 +23,7 @@ func storedInterrupts(s *state.State, thread event.ThreadID, onlyPending bool, w
 	var view *stored.View
 	scan := stored.ScanAllInterrupts
 	err := s.Lookup(func() error {
+		// The oldest overlay comes first, so that the newest change wins. Lookup holds the state's lock.
 		for _, o := range slices.Backward(s.Overlays()) {
 			for thread, of := range o.Interrupts {
 				for id, i := range of {

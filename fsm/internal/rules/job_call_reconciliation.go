@@ -51,7 +51,7 @@ func reconcileCalls(tx *transaction) error {
 }
 
 // reconcileCall records which children of a call have pending interrupts. Then it stops the live children, which are open or have
-// such an interrupt, if they have a [pendingStop].
+// such an interrupt, if their time is over or a run above them has been stopped ([pendingStop]).
 func reconcileCall(tx *transaction, call event.ThreadID) error {
 	if err := markInterrupted(tx, call); err != nil {
 		return err

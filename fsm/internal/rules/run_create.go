@@ -117,6 +117,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	}
 	setMetadata(tx, r, c.Metadata)
 	if grammar != nil {
+		// Store the RUN_STARTED at offset 0. Then apply what it means for the run, and for the interrupts that it resumes.
 		addBareEvent(tx, r, c.Started.Raw)
 		if err := concludeEvents(tx, r, 0, events, grammar); err != nil {
 			return event.Result{}, err

@@ -63,7 +63,7 @@ func closeForGood(tx *transaction, r *stored.Run) (changed bool, err error) {
 // cancelInterruptedRun passes the cancel of an ended run on to its caller and its children. StopCaller is the stored reason for
 // every such cancel, as opposed to a timeout or an expiry.
 func cancelInterruptedRun(tx *transaction, r *stored.Run, withinMs int64) (event.Result, error) {
-	// If r is a child, its caller must not wait for a decision that cannot come.
+	// If r is a child, its caller must not wait for a decision that cannot come. closeInterrupts ends that call.
 	if isInterruptedChild := r.Asks(); isInterruptedChild {
 		if err := closeInterrupts(tx, r, event.StopCaller); err != nil {
 			return event.Result{}, err

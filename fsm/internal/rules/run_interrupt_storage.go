@@ -21,6 +21,7 @@ func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID
 		byRun[i.AskedBy] = append(byRun[i.AskedBy], id)
 	}
 	tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: id}, &i)
+	// The change becomes a part of the state hash.
 	tx.effects.Write(i.Encode())
 	// If this is the thread of a child, its call is checked again, because it depends on the child's interrupts.
 	callChanged(tx, thread)

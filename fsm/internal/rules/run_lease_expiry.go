@@ -18,6 +18,7 @@ func lapseLease(tx *transaction, c *event.LapseLease) (event.Result, error) {
 	r = writableRun(tx, r)
 	r.Lease = event.LeaseStateLapsed
 	tx.announce(event.ChangeLapsed, r)
+	// If the run had given up its concurrency slot, the death of its host must not give it one back.
 	err = leaveSlot(tx, r)
 	leaseChanged(tx, r, withoutRenewal)
 	return event.Result{Run: r.View()}, err

@@ -64,7 +64,7 @@ func concernsLessor(r *stored.Run) bool {
 	return r.Lease != "" || r.TakeoverMs != nil || r.CancelRequested || r.Offered()
 }
 
-// notifyLessor notifies the lessor of a change, whatever the run is like.
+// notifyLessor notifies the lessor of a change, whatever the run is like. tx.lessor says that this node has a lessor.
 func (tx *transaction) notifyLessor(r *stored.Run, renewed bool) {
 	if tx.lessor {
 		v := state.LeaseView(r)
