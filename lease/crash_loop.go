@@ -10,7 +10,7 @@ import "github.com/runlog/runlog/event"
 //  4. These 4 get a host each. The next death has a company of 1, and counts against the guilty run (Strikes).
 //
 // The state machine stores the suspicion. The leader counts the company, and keeps the suspects apart. It does that only for a
-// limited time, the suspect's probe (crash_probe.go).
+// limited time, the suspect's probe (crash_probe.go). An [offer] is the leader's entry for one run that claims can get.
 
 // Special values of a run's company.
 const (
@@ -108,7 +108,7 @@ func (hs holders) recordDeath(id hostID) {
 // suspicion returns what the run's suspicion will be when a claim has got it.
 func (o *offer) suspicion() event.Suspicion {
 	s := o.dispatch.OrZero().Suspicion
-	if o.item.state == event.LeaseStateLapsed { // the next claim records one more death
+	if o.item.state == event.LeaseStateLapsed { // its lease has expired, so the next claim records one more death
 		return s.AfterDeath(int(max(0, o.company))) // AfterDeath takes 0 for an unknown company
 	}
 	return s

@@ -28,13 +28,13 @@ type Lessor struct {
 	items map[name]*leaseItem
 
 	deadlines       deadlineHeap     // the items, by the time of their next verdict
-	sleepers        deadlineHeap     // the runs that wait for a time; their keys are log times
+	sleepers        deadlineHeap     // the runs that wait for a time; they are sorted by the log's time, not by now
 	givenBackChecks []givenBackCheck // of the ready runs that a host could not continue, the earliest first
 	undecided       int              // verdicts without a result
 
-	readyRuns    *readyRuns
-	windowPauses *windowPauses
-	claims       *Claims
+	readyRuns    *readyRuns    // the offers that claims can get now
+	windowPauses *windowPauses // stop a takeover window while the run has a reason to wait, such as a full concurrency limit
+	claims       *Claims       // the requests of hosts that wait for runs
 }
 
 // name identifies a run or a lock.
@@ -84,6 +84,7 @@ func (l *Lessor) Advance(elapsed time.Duration, sound bool) {
 	}
 	l.windowPauses.expire(l.now, l.schedule) // the takeover windows count again whose pauses have ended
 	l.claims.expire(l.now)                   // the runs are ready again that were picked for a claim, but not acquired in time
+	// An agent may exceed its concurrency if that ends a deadlock of runs that wait for their children. Find such agents.
 	l.readyRuns.breakDeadlock()
 	l.claims.assign() // the waiting claims get the ready runs
 }
@@ -128,6 +129,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 		l.changeItemAndOffer(it, v)
 	}
 	if v.Renewed {
+		// The host is alive. If the run is suspected of crashing hosts, that counts in its favour (crash_probe.go).
 		l.readyRuns.recordAlive(it, l.start())
 	}
 	l.schedule(it)
@@ -136,6 +138,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 func (l *Lessor) addItem(v *event.LeaseView) *leaseItem {
 	it := newItem(v, l.start(), 0) // 0: no minimum time, which only a change of leader needs
 	l.items[it.name] = it
+	// recordHost notes in the item whether the run's host serves only one tenant.
 	l.claims.recordHost(it, v, nil)
 	l.offer(it, v, noDeath)
 	l.watchGivenBack(it.offer, noGracePeriod)
@@ -150,6 +153,8 @@ func (l *Lessor) removeItem(it *leaseItem, v *event.LeaseView) {
 
 // changeItemAndOffer applies a view that matters to claims. It retracts the run's offer, changes the item, and makes a new offer.
 func (l *Lessor) changeItemAndOffer(it *leaseItem, v *event.LeaseView) {
+	// pickedBy is the claim for which the leader has picked the run, or nil. company says how many runs could have caused the
+	// death of its host (crash_loop.go). The new offer keeps that number.
 	slept, pickedBy := it.sleeps(), it.promised()
 	company := l.retract(it, v)
 	if v.Epoch != it.epoch {

@@ -40,6 +40,7 @@ func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) 
 	}
 	// A host sends the result to the provider as it is, so it must have the newest message.
 	p.ForHost = true
+	// fitPrompt chooses the groups that fit. pack counts the messages, and drops reasoning that Anthropic rejects.
 	kept, r := p.pack(msgs, groups, p.fitPrompt(groups, replies))
 	// r.Omitted does not count activities. If only those were dropped, no note is needed.
 	if len(kept) < len(groups) && r.Omitted > 0 {

@@ -96,8 +96,9 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.findUserMessages(isOld)
 }
 
-// findUserMessages fills s.afterUserMessage, which moves a position past the user messages that the snapshot newly brings there.
-// For example, [old, new system, new user, new reply] gives [0, 3, 3, 3, 4]. isOld says which listed messages existed before.
+// findUserMessages fills s.afterUserMessage. For each position in s.listed, it looks at the new messages from there up to the
+// next old one. The value is the position after the last user message among them, or the same position if there is none.
+// isOld says which listed messages existed before.
 func (s *snapshotMerge) findUserMessages(isOld []bool) {
 	s.afterUserMessage = make([]int, len(s.listed)+1)
 	s.afterUserMessage[len(s.listed)] = len(s.listed)

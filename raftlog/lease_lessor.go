@@ -17,7 +17,9 @@ import (
 // I/O. The lessor tells the core how much time has passed and what was applied, and proposes the core's verdicts: the commands
 // that are due when a time is over, such as the expiry of a lease. Renewals and claims also reach the core through the lessor.
 //
-// This file has the loop. It sleeps while there is nothing to count, and otherwise ticks ([lessor.onTick]).
+// This file has the loop. It sleeps while there is nothing to count, and otherwise ticks ([lessor.onTick]). Each tick begins with
+// a "probe", which asks a majority whether this node still leads. l.changes collects what Apply has changed, and updateCore
+// passes that to the core.
 type lessor struct {
 	leadership  *leadership
 	splitBrain  *splitBrain

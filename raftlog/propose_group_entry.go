@@ -20,6 +20,7 @@ import (
 // between. In that case the entry, with a time from lt, can come before the [event.LeaderStart] that sets the new term's clock.
 // This does no harm, because Apply never lets time go back.
 func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
+	// A command that stays out of the entry is nil in g.commands: it is rejected here, or its caller has withdrawn it.
 	count, rejected := c.removeInadmissible(g)
 	if count == 0 {
 		// No command is left, so no entry is written.

@@ -55,6 +55,7 @@ func (t stepCall) attempts(ctx context.Context, begin record, fn work) (record, 
 // awaitNextAttempt blocks until the time in the last retry record, which can be from the clock of another host.
 func (t stepCall) awaitNextAttempt(ctx context.Context) error {
 	w := &wait{until: t.outer.execution.clock.fromRecord(t.history.until, t.history.stamp), isBackoff: true}
+	// park blocks until the wait is over.
 	err := t.park(ctx, w)
 	w.settle() // lets the run's next wait end
 	return err

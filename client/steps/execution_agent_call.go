@@ -32,6 +32,7 @@ func runAgent(x *execution, agent func(context.Context) error, began time.Time) 
 	x.reach(probe.End, probe.Step{}) // a crash test can kill the host here
 	if err == nil {
 		// The notes are what the steps add to the run's final event, such as interrupts.
+		// checkInterrupts only warns, if one asks to approve a tool call that the conversation lacks.
 		checkInterrupts(x, root.allNotes())
 		if err = x.finish(root.allNotes()); err == nil {
 			return nil
@@ -46,6 +47,7 @@ func (x *execution) callAgent(root *scope, agent func(context.Context) error) er
 	// isolated waits for the function, and turns a panic or a runtime.Goexit into an error.
 	err := isolated(func() error {
 		ctx := root.enter(x.traceSpans.ofRun(x.writer.ctx))
+		// With Config.Summarize, the summaries of the conversation that are due are written before the agent begins.
 		if err := summarize(ctx, root); err != nil {
 			return err
 		}

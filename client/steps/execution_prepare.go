@@ -20,6 +20,7 @@ func (x *execution) prepare() error {
 	}
 	var earlier []event.EarlierStep
 	err := x.writer.retry(func(ctx context.Context) (err error) {
+		// x.claimed is the cluster's response to the host's claim, or nil. It can say that there are no step records to read.
 		if x.claimed != nil && x.claimed.WithoutSteps {
 			x.journal = newJournal()
 		} else if x.journal, earlier, err = readJournal(ctx, x.handle.Client(), run); err != nil {

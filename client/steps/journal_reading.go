@@ -38,6 +38,7 @@ func readJournal(ctx context.Context, c *client.Client, run event.Run) (*journal
 		return nil, nil, fmt.Errorf("the runs before run %s: %w", run.RunID, err)
 	}
 	toolOutcomes, err := j.addRecords(stored)
+	// The host uses this number to judge whether a replay of the run is costly.
 	j.replayed = len(j.histories.steps)
 	if err == nil && needsEvents(run, toolOutcomes, earlier) {
 		err = j.readEvents(ctx, c, run.RunID, toolOutcomes)
@@ -59,6 +60,7 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 		for i := range r.Notes {
 			r.Notes[i].Usage = nil
 		}
+		// An optional step began after the failure that is tried again, so the agent need not call it.
 		r.optional = stored.Optional
 		if r.isAboutStep() {
 			j.histories.add(r, noPosition)
@@ -79,7 +81,8 @@ func (j *journal) addRetried(retried event.RetriedSteps) error {
 }
 
 // addRecords adds the stored records of this run. It returns the outcomes of the tools that have succeeded, by the offset of
-// their TOOL_CALL_RESULT.
+// their TOOL_CALL_RESULT. It also sets j.progressEpoch: the epochs after it count as takeovers without progress, by which a host
+// notices a run that crashes each of its hosts.
 func (j *journal) addRecords(stored []event.Record) (map[event.Offset]*record, error) {
 	toolOutcomes := map[event.Offset]*record{}
 	// firsts has the first record of the latest host in each scope, by the scope's prefix. The time since that record says
@@ -161,7 +164,8 @@ var (
 	ends   = map[event.Type]spanKind{event.TypeTextMessageEnd: textSpan, event.TypeReasoningMessageEnd: reasoningSpan, event.TypeToolCallEnd: callSpan}
 )
 
-// track records that an event starts or ends a span, or gives a call its result.
+// track records that an event starts or ends a span, or gives a call its result. j.calls keeps where each call first starts.
+// [completeTranscript] later withdraws the spans that stay in j.open.
 func (j *journal) track(stored event.Record) {
 	e, _ := event.ParseEvent(stored.Raw) // the cluster has checked it
 	id := e.Header.ID

@@ -36,7 +36,7 @@ type runWriter struct {
 
 func newRunWriter(ctx context.Context, h heldRun, stop context.CancelCauseFunc) *runWriter {
 	w := &runWriter{handle: h, ctx: ctx, stop: stop, cleanupCtx: context.WithoutCancel(ctx), lock: newFIFOLock()}
-	// An append without events stores only the buffered start records.
+	// The buffer's timer calls flush. An append without events stores only the buffered start records.
 	w.startRecords.flush = func() {
 		if err := w.append(); err != nil {
 			w.stop(err)

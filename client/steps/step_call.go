@@ -106,6 +106,7 @@ func (t stepCall) startRecord() record {
 // beginWork calls do for a step that has no outcome yet, when nothing holds the step back any more.
 func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes bool) (record, error) {
 	x := t.outer.execution
+	// This checks only that the timeout is in the allowed range.
 	if err := t.checkTimeout(); err != nil {
 		return record{}, err
 	}
@@ -114,6 +115,7 @@ func (t stepCall) beginWork(ctx context.Context, do body, begin record, resumes 
 	}
 	if !t.mayRepeat && (t.history.cutOff() || t.history.cutOffEarlier) {
 		// The attempt that was cut off may have had its effect.
+		// cutOffEarlier says that this was before the step around this one tried again.
 		return t.storeCutOff(begin)
 	}
 	if !resumes {

@@ -7,9 +7,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// CUSTOM and RAW events are "live": either side may lack them. Their position is given only by the strict events, such as START
-// and END, around them. If the log has START, x, y, END and the replay sends START, y, z, END, then y matches, x is skipped, and
-// z is lacking, because nothing can be inserted into a log.
+// In a replay, a host sends a run's events again, and they are compared with the log. CUSTOM and RAW events are "live": either
+// side may lack them. Their position is given only by the strict events around them, such as START and END, which must match:
+//
+//	log     START  x  y     END
+//	replay  START     y  z  END
+//
+// y matches, and x is "skipped". z is "lacking", and is only counted, because nothing can be inserted into a log.
 
 const (
 	// maxLive limits the stored live events that are kept, because the replay may still send them.
@@ -25,7 +29,8 @@ type liveEvent struct {
 	seq  uint64 // how many strict events come before it
 }
 
-// matchLive looks for a replayed live event in the log, up to the next strict event.
+// matchLive looks for a replayed live event in the log, up to the next strict event. VerdictHeld means that the log has it.
+// a.ahead buffers the stored events that were read, and that the replay has not sent yet.
 func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
 	ahead := &a.ahead
 	hash := it.liveHash()
@@ -33,7 +38,7 @@ func (a *Aligner) matchLive(ctx context.Context, it *item) (Verdict, error) {
 		a.matched++
 		return VerdictHeld, nil
 	}
-	if len(a.ready) > 0 { // the replay is beyond the log's end
+	if len(a.ready) > 0 { // events wait to be appended, so the replay is beyond the log's end
 		return a.append(it)
 	}
 	from, bytesBefore := ahead.next, ahead.bytes
@@ -67,7 +72,7 @@ func (a *Aligner) bufferLive(it *item) {
 	s.live = append(s.live, liveEvent{it.liveHash(), s.seq})
 }
 
-// takeLive removes a live event from the buffer, if it is there before the next strict event.
+// takeLive removes a live event from the buffer, if it is there before the next strict event. Strict events have a seq from 1 on.
 func (s *readAhead) takeLive(hash event.IDHash) bool {
 	for i, l := range s.live {
 		if len(s.strict) > 0 && l.seq >= s.strict[0].seq {

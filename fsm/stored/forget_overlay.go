@@ -14,7 +14,8 @@ import (
 
 // ForgetName frees the id of a deleted run.
 func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
-	// The run can have had epochs of the present cycle. A new run with its id must get higher ones, so a new cycle begins.
+	// If the run was deleted in the present cycle, it can have had epochs of that cycle. A new run with its id must get higher
+	// ones, so a new cycle begins.
 	if o.Meta.deletedBy(n.DeletedAt) >= o.Meta.Forgetting.CycleBegan {
 		o.Meta.beginCycle()
 	}
@@ -24,7 +25,8 @@ func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
 	o.ForgottenRuns = append(o.ForgottenRuns, n.SID)
 }
 
-// ForgetPlaces removes the first positions of a thread, and with the last one its head.
+// ForgetPlaces removes the first positions of a thread, and with the last one its head. Each run has one position in its thread.
+// Those from head.First up to before head.Next are left.
 func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, positions int) {
 	for range positions {
 		o.remove(positionKey(Place{thread, head.First}))

@@ -5,7 +5,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// Each version of a stored [Interrupt] adds fields, and only clusters of some level have it.
+// Each version of a stored [Interrupt] adds fields, and only clusters of some level have it. Stays says that the interrupt does
+// not open again. ApprovedBy, Pinned and FormerAsker keep its approval and its run when a later run raises one with the same id.
 const (
 	interruptVersion         = 1
 	interruptVersionTerms    = 2 // event.LevelRetries: Terms

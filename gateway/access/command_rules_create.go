@@ -64,6 +64,7 @@ func (c *Caller) createRun(cmd event.CreateRun) (event.CreateRun, error) {
 			return cmd, err
 		}
 	}
+	// To choose a concurrency limit or a priority, the caller needs write, or create for the whole tenant.
 	if err := checkQueueing(c, &cmd); err != nil {
 		return cmd, err
 	}

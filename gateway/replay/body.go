@@ -28,7 +28,7 @@ type body struct {
 	stop   chan struct{}
 	once   sync.Once
 	done   sync.WaitGroup
-	ended  bool // the body was read to its regular end
+	ended  bool // the body was read to its regular end. [replay.follow], which takes the pieces, sets it
 	rc     *http.ResponseController
 	header http.Header
 }

@@ -115,6 +115,7 @@ func (t *tail) sendNextPage(ctx context.Context) (event.Page, error) {
 	if err != nil || len(page.Records) == 0 {
 		return page, err
 	}
+	// Open begins the response, unless it has begun already.
 	if err := t.Open(); err != nil {
 		return page, err
 	}
@@ -154,6 +155,7 @@ func (t *tail) sendRecords(ctx context.Context, page *event.Page) error {
 
 // sendLarge writes the encoded events in before, and then a record that is too large to copy for each reader.
 func (t *tail) sendLarge(before []byte, r event.Record) error {
+	// All readers of this event use one copy of it.
 	raw, free := t.Live.Share(LargeName(t.sel.run, r.Offset), r.Raw)
 	defer free()
 	head, end := t.frame.around(r)

@@ -13,8 +13,8 @@ import (
 //	run B has             begin, success
 //	the present run gets  begin, begin, success
 //
-// If the agent has not handled A's failure, that record is marked as "undone". Without run B, the present run would then get only
-// A's begin, and run the step again. But after another decision on the interrupt, such as a denial, the failure stays.
+// A failure that the agent has not handled comes here marked as "undone" (run_journal.go). It is left out, so that the step runs
+// again. It stays only if the present run has another decision on the interrupt, such as a denial.
 
 // step is one step over all runs that have worked on it.
 type step struct {

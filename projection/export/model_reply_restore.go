@@ -111,7 +111,7 @@ func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *mess
 		}
 		transcriptText = appendText(transcriptText, textBody(g.content))
 		for _, e := range g.exchanges {
-			if e.providerID != "" {
+			if e.providerID != "" { // only the call of a built-in tool has one
 				reply.builtIn = append(reply.builtIn, e)
 			} else {
 				whole.exchanges = append(whole.exchanges, e)
@@ -119,6 +119,7 @@ func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *mess
 		}
 	}
 	for _, piece := range pieces {
+		// visible returns what a transcript shows of a piece: its text and its function calls.
 		content, calls := f.visible(piece)
 		originalText, reply.calls = appendText(originalText, content), append(reply.calls, calls...)
 	}

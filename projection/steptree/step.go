@@ -22,7 +22,7 @@ type step struct {
 }
 
 // begin starts an attempt, and clears the step's outcome. There can be one, because a failed step runs again when the step around
-// it does.
+// it does. r is the start record, and f has the fields of its JSON.
 func (s *step) begin(r event.Record, f fields) {
 	if len(s.Attempts) == maxAttempts {
 		s.Attempts, s.AttemptsOmitted = slices.Delete(s.Attempts, 0, 1), s.AttemptsOmitted+1

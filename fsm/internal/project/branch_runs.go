@@ -48,7 +48,8 @@ func followBack(runs []*state.RunRead, head event.RunID, previous func([]*state.
 	return chain, missing
 }
 
-// predecessor returns the run that turns[i] follows on its branch, or "" if the branch begins there. turns are [inTurnOrder].
+// predecessor returns the run that turns[i] follows on its branch, or "" if the branch begins there. turns are [inTurnOrder]: in
+// order of creation, except that a retry comes before the runs that were queued behind its failed run.
 func predecessor(turns []*state.RunRead, i int) event.RunID {
 	switch r := turns[i].Run; {
 	case isRoot(r):

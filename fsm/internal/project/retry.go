@@ -42,7 +42,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 			return plan, err
 		}
 	}
-	// The plan also reports the steps that stay failed because of failed children.
+	// Doubts are the steps whose outcome the retry keeps, although that is only a guess. Add those whose children stay failed.
 	stayFailed, err := children.remainingFailures(ctx, draft.failedCalls, plan.Doubts)
 	plan.Passed, plan.Doubts.Failed = draft.passed, append(plan.Doubts.Failed, stayFailed...)
 	return plan, err
@@ -54,9 +54,9 @@ type retryDraft struct {
 	note event.RetryNote
 
 	plan        event.RetryPlan
-	passed      []event.RunID // the later runs of the thread that the retry bypasses
-	causes      []failureCause
-	failedCalls []failedCall
+	passed      []event.RunID  // the later runs of the thread that the retry bypasses
+	causes      []failureCause // their children can prevent the retry
+	failedCalls []failedCall   // the steps whose children have failed
 }
 
 // failureCause is a step in which the run has failed, and the thread that its child has, if it has called one.
@@ -65,6 +65,7 @@ type failureCause struct {
 	childThread event.ThreadID
 }
 
+// fillDraft plans the retry from the chain, whose oldest run comes first. log reads the heads and events of these runs.
 func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlier.Run) error {
 	failed := log.head(chain[len(chain)-1])
 	after, cleanedUp, err := rd.sinceFailure(failed, d.note)
@@ -78,7 +79,7 @@ func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlie
 	// If the failed run has a retry already, Apply returns that run. So the refusals that force overrides do not apply.
 	hasRetry := after.Retry != nil
 	d.note.Forced = d.note.Forced || hasRetry
-	if d.note.From != "" {
+	if d.note.From != "" { // the request names a step that runs again, with all later ones
 		d.plan, err = rd.planFromStep(log, chain, d.id, d.note, cleanedUp)
 		// No retry from this step is possible, so the existing retry is from another step, and counts as a later turn.
 		if hasRetry && errors.Is(err, event.ErrNotRetryable) {
@@ -110,7 +111,7 @@ func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlie
 // sinceFailure returns what has happened in the thread after a run has failed. cleanedUp says that a host has begun a cleanup: a
 // child that the run had deferred until its failure, and that can undo what the steps have done.
 func (rd *RetryReader) sinceFailure(failed *stored.Run, note event.RetryNote) (after state.AfterFailure, cleanedUp bool, err error) {
-	assumeIdle := func(event.RunID) bool { return note.MayPass } // checkLaterRuns verifies it
+	assumeIdle := func(event.RunID) bool { return note.MayPass } // MayPass allows a bypass. checkLaterRuns verifies the idleness
 	err = rd.state.Lookup(func() (err error) {
 		after, err = state.FindAfterFailure(rd.state, failed, rd.state.Roster.Load().Level, assumeIdle)
 		cleanedUp = state.CleanedUp(rd.state, failed)

@@ -67,7 +67,7 @@ func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, 
 	if err != nil {
 		return "", err
 	}
-	calls, err := rd.callsOf(log, chain[0], steps) // one for each step
+	calls, err := rd.callsOf(log, chain[0], steps) // for each step, the id that its call has if it has made one
 	if err != nil {
 		return "", err
 	}

@@ -14,7 +14,7 @@ import (
 
 // The list of interrupts across threads, such as all approvals that are pending for the agent "support". The stored interrupts give
 // the candidates, and the events of the runs give their content. Of a stored interrupt, Asked is the id of the run that has raised
-// it, and AskedBy the stream id of that run.
+// it, and AskedBy the stream id of that run. Index is its position among that run's interrupts.
 
 // Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. The page
 // has one interrupt more than the limit if more follow. cursors has the cursor after each interrupt. If q.Cursor is not one

@@ -38,7 +38,7 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 type runMerge struct {
 	*lister
 	yield     func(*stored.Run) bool
-	skipsLeft int  // see [runMerge.walkIndex]
+	skipsLeft int  // how many more runs the walk may skip before it tries to look up the query's prefix by ids
 	stopped   bool // yield has returned false, or the period of the query has ended
 	err       error
 }

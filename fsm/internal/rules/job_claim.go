@@ -59,6 +59,7 @@ func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) 
 		return r, nil
 	}
 	if r.Lease == event.LeaseStateLapsed { // the lease has expired, so the previous host counts as dead
+		// A strike is a death of a host that counts against this run. With too many, the run fails instead of getting a host.
 		if hasTooManyStrikes := recordHostDeath(tx, r, c, p); hasTooManyStrikes {
 			_, err := endByCluster(tx, r, event.StatusFailed, anyClosingSize)
 			return nil, err

@@ -18,7 +18,7 @@ import (
 const anyWork event.RunID = ""
 
 // eachCall calls f for each live call that runs of the thread have made, except deferred calls. f also gets the call's [liveRuns].
-// Only the calls of that work count.
+// Only the calls of that work count. The child of a deferred call starts only after its caller's end.
 func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(call event.ThreadID, live []stored.StreamID) error) error {
 	for _, call := range tx.state.OpenRuns.Calls.Below(thread) {
 		live := liveRuns(tx, call)

@@ -17,7 +17,7 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 	if r.Ended() && r.Dispatch.Stop != event.StopNone {
 		return r.Dispatch.Stop, nil
 	}
-	// Go up from caller to caller. A stop does not pass through a deferred child.
+	// Go up from caller to caller. A stop does not pass through a deferred child, which starts only after its caller's end.
 	for child := r; child.Caller() != "" && !isDeferredChild(child); {
 		caller, err := state.FindCaller(tx.state, child)
 		if err != nil {
@@ -45,6 +45,7 @@ func pendingStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 // stopOfWork returns the stop that a child gets from its caller, or from the runs that have continued the caller. A cancel
 // counts for ever. After a timeout, the child can be retried.
 func stopOfWork(tx *transaction, caller, child *stored.Run) (_ event.Stop, err error) {
+	// FindNext returns the next run of the same thread.
 	for r := caller; r != nil && err == nil && r.Work() == caller.Work(); r, _, err = state.FindNext(tx.state, r) {
 		stop := r.Dispatch.OrZero().Stop
 		if stop == event.StopTimeout {

@@ -8,7 +8,8 @@ import (
 )
 
 // The rule for PUT on a run in the Durable Streams protocol. It creates the run, perhaps with its first events, or acquires an
-// existing one. The protocol calls an ended run "closed".
+// existing one. The protocol calls an ended run "closed", and events "messages". A run's "framing" says whether its events come
+// bare or inside numbered records.
 
 // openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease. position is
 // that of the command in its log entry, and becomes part of a new run's internal id.

@@ -15,7 +15,8 @@ import (
 //	before   runs 1-900: catalog A    runs 901 and later: no catalog
 //	after    runs 1-900: catalog A    runs 901-950: new catalog B       runs 951 and later: no catalog
 //
-// This file decides whether a slot needs that, and replaces it. index_catalog_build.go fills the new catalogs.
+// This file decides whether a slot needs that, and replaces it. index_catalog_build.go fills the new catalogs. A slot's range is
+// from After (exclusive) to Last (inclusive), which are internal ids of runs.
 //
 // An ended run is "unread" if a rebuild has left it without a row, for example because the archive was down. Such runs are tried
 // again after a pause.
@@ -28,7 +29,7 @@ type rebuild struct {
 	newRows    rowSource
 	stripped   map[stored.StreamID]bool // runs whose words are dropped, to save space
 
-	// The results, for the indexer.
+	// The results, for the indexer. index_catalog_build.go sets them.
 	full    bool                    // the last new catalog had no room for all runs of its range
 	threads map[event.ThreadID]bool // the threads whose stored summaries must be updated; true: from their first run
 }

@@ -14,13 +14,14 @@ import (
 // In a [stored.Interrupt], Asked and AskedBy are the id and the internal id (SID) of A. Answered is the internal id of the run that
 // resumes it at present. earlierRunsBegin in package project reads the evidence.
 
-// isEvidence reports whether a run that resumes i needs r to learn what has been done already.
+// isEvidence reports whether a run that resumes i needs the ended run r to learn what has been done already.
 func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 	switch {
 	case r.Status == event.StatusCompleted:
 		return n.mayHaveToolResult(r, i)
 	case r.SID.Order() > i.AskedBy.Order(): // r is newer than the interrupted run, as B is
-		// An agent can also begin a tool without a decision, so any work counts, unless r has itself ended with an interrupt.
+		// r counts if it has resumed an interrupt without success (ReopensInterrupts). An agent can also begin a tool without a
+		// decision, so any other work counts too, unless r has itself ended with an interrupt (StatusWaiting).
 		return ReopensInterrupts(r) || r.Status != event.StatusWaiting && r.Tail > startAndEnd, nil
 	case r.SID == i.AskedBy:
 		return n.isResumedAgain(r, i)

@@ -72,6 +72,7 @@ func New(packs PackSource, touchIndex func(event.SID), onFatal func(error)) *Sta
 // Adopt replaces the state by that of a store. res contains the data that was read from it. recentBytes limits the flushed
 // records that stay in memory for live tails. The caller must hold Mu exclusively.
 func (s *State) Adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
+	// Latest is the readers' view of the old store. It ends when its last reader is done.
 	s.Latest.Retire()
 	s.layers = layers{Store: st, Latest: stored.NewStoreView(st), Active: stored.NewOverlay(), Flushed: res.Meta.Index}
 	s.ResetCaches(recentBytes)
