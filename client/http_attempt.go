@@ -43,6 +43,7 @@ func (s *servers) try(ctx context.Context, server uint32, r *call, timeout time.
 		return nil, &failure{err: err, final: true}
 	}
 	if r.method == http.MethodGet || r.method == http.MethodPatch { // other requests do not read the archive
+		// If the archive's bucket hangs, the node can then say so before the attempt is over.
 		announceTimeout(req, timeout)
 	}
 	resp, err := s.http.Do(req)

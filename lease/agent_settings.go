@@ -58,7 +58,7 @@ func (a *agents) keepsWaiting(agent event.AgentName) bool {
 }
 
 // pauseOf returns the pause that the settings give to a run's window: that of its agent or that of all agents, whichever
-// lasts longer.
+// lasts longer. until is the end of a pause, and lies in the far future while the pause lasts.
 func (a *agents) pauseOf(it *leaseItem) *windowPause {
 	if it.offer == nil {
 		return &a.pauseOfUnoffered
@@ -82,6 +82,7 @@ func (rr *readyRuns) recount(o *offer, state places.State) {
 	rr.rerank(o.agent(), event.Tenant(o.name))
 	if rr.settings.Of(o.agent()).Concurrency > 0 {
 		rr.reviewAgent(o.agent())
+		// The waiting claims of this agent must search again.
 		rr.dirtyAgents[o.agent()] = struct{}{}
 	}
 }

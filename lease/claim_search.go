@@ -7,7 +7,7 @@ import (
 )
 
 // A claim is a host's request for runs, and its reach says from which threads. This file finds the runs that a claim gets, in an
-// order that is fair to tenants.
+// order that is fair to tenants. An [offer] is a run that claims can get.
 //
 // Say the tenant "a:" has the ready runs a1 and a2, "b:" has b1, and neither has a run on a host. The search returns a1, which is
 // then promised to the claim. Now "a:" has more runs on hosts, and so a worse [rank]. So b1 comes next, and then a2.

@@ -11,11 +11,12 @@ import (
 // for it. C needs a slot, and would never get one. So P lends its slot, and C is a "borrower": it gets a host although no slot is free.
 //
 // C can also wait for a concurrency limit, in which a ready run H holds a slot. Then H must run first, and is a borrower, too.
+// An agent's slotHolders are its ready runs that hold a slot in their limit.
 //
 // The cluster sees a wait only if a run has called a child. It cannot help a run that waits for another run in a different way.
 
-// breakDeadlock lets the waiting claims search again for the agents that may exceed their concurrency to end a deadlock. A change
-// of one agent can bring another one into a deadlock, so all agents are checked.
+// breakDeadlock lets the waiting claims search again (dirtyAgents) for the agents that may exceed their concurrency to end a
+// deadlock. A change of one agent can bring another one into a deadlock, so all agents are checked.
 func (rr *readyRuns) breakDeadlock() {
 	gate := rr.gate()
 	// A run such as H holds a slot in a limit, and all runs that use its agent's slots wait, perhaps for that limit.

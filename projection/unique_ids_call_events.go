@@ -8,6 +8,7 @@ import (
 )
 
 // This file puts unique ids into the events that start a tool call, give it its result, or wait for it (see unique_ids_events.go).
+// r.set notes an edit that replaces a JSON string of the event by an id.
 //
 // A call's "owner" is the message that holds it. With "parentMessageId":"m1", that is m1. Without a parent, a message is created only
 // for the call, with the call's id, and has the flag ofCall.
@@ -80,6 +81,7 @@ func (r *idRewriter) result(f *eventFields) {
 // outcome replaces the ids of the calls for which a RUN_FINISHED waits.
 func (r *idRewriter) outcome(f *eventFields) {
 	outcome := f.get(fOutcome)
+	// r.reused has the ids with several uses.
 	if len(r.reused) == 0 || !scan.IsObject(outcome) {
 		return
 	}

@@ -22,6 +22,7 @@ type turnIDs struct {
 	listed    map[string]int // the other calls of the turn: snapshots have listed them, but no event of the run has begun them
 	continued map[string]int // 1 if an event of the run was taken to continue a call that the run had not begun
 
+	// unique_ids_lists.go fills this while it reads a snapshot.
 	completed map[uint64]bool // has the hashed unique id of each call of the run whose result is in the newest snapshot
 }
 

@@ -10,6 +10,8 @@ import (
 //
 // For example, with a tick of 50 ms, each tick probes a majority of the nodes, and then takes 50 ms from each lease. If the leader's
 // disk hangs for 3 s, the probes fail or are late, and these 3 s do not count.
+//
+// The "core" is the lease.Lessor, which keeps the time of each lease and says which verdicts are due.
 
 // The limits of the lessor's tick. Between them, it is a twentieth of the shortest lease.
 const (
@@ -31,6 +33,7 @@ func (l *lessor) onTick(lt *leaderTerm) {
 	elapsed := now.Sub(l.countedUntil)
 	confirmedInTime := err == nil && elapsed <= l.maxProbeGap()
 	contact := confirmedInTime && l.leadership.leaderTerm.Load() == lt
+	// Even with contact, the time does not count if an entry of the log has waited too long to be applied.
 	counts := l.stalls.observe(now, contact, l.maxProbeGap(), l.state.Applied(), l.raft.LastIndex())
 	// Everything that was applied until here was applied before now. The core learns of it before the time advances,
 	// so that no lease begins too early.
@@ -41,6 +44,7 @@ func (l *lessor) onTick(lt *leaderTerm) {
 	if !counts {
 		l.metrics.leaseStall.Add(elapsed.Seconds())
 	}
+	// Verdicts need two ticks in a row that count. After a stall, renewals may still wait in the network.
 	if l.stalls.stable() {
 		l.propose(lt, l.core.Due)
 	}

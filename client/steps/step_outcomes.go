@@ -3,6 +3,7 @@ package steps
 import "github.com/runlog/runlog/event"
 
 // This file stores the records with which a step ends. Each function that returns a record returns the step's outcome.
+// A parameter named begin is the step's start record.
 
 // store appends events, and then a record of the step.
 func (t stepCall) store(r record, before ...event.Event) error {
@@ -26,6 +27,7 @@ func (t stepCall) storeOutcome(r record) (record, error) {
 // storeFailure stores a failure in one append: the events in before, such as withdrawals, then the result event if the step
 // is a tool, and then the record.
 func (t stepCall) storeFailure(r record, before []event.Event) (record, error) {
+	// If the program has cancelled the step, the record names the step whose outcome came last before that. A retry needs it.
 	if r.Error != nil && t.cancelledAfter != nil {
 		r.CancelledAfter = t.cancelledAfter()
 	}
@@ -63,6 +65,7 @@ func (t stepCall) adopt(begin, r record) (record, error) {
 	// The copy of a tool's outcome has the value itself, and no reference to a result event (Result). The duration and the token
 	// usage belong to the earlier run.
 	r.Step, r.Result, r.TookMs, r.Usage = t.name(), "", nil, nil
+	// Notes are what the step has added to the run's final event, such as an interrupt.
 	t.outer.addNotes(r.Notes...)
 	err := t.outer.execution.store(nil, begin, r)
 	if isRejected(err) {

@@ -15,6 +15,10 @@ import (
 //   - All others, such as START and END, are strict: they must be the same, in the same order. [compared] lists the fields that count.
 //
 // Empty deltas, timestamps and rawEvents are ignored. It does not matter who wrote the events in the log.
+//
+// The aligner has two buffers. a.ahead has the events that were read from the log, and that the replay has not reproduced yet.
+// a.ready has the replayed events that the log lacks, and that wait to be appended. A "stream" is a message or a tool call that
+// comes as *_CHUNK events. It has no END event, so another event closes it.
 
 // matchBytes is the fast path for an exact replay: the next event in the log has the same bytes, so neither is parsed. It
 // reports false if the full comparison is needed.
@@ -39,11 +43,12 @@ func (a *Aligner) parseAndMatch(ctx context.Context, e event.Event) (Verdict, er
 	if err != nil {
 		return 0, err
 	}
+	// If the item closes a stream, the log must not have more text in it.
 	return verdict, a.finishClosedStreams(it)
 }
 
-// match finds an item in the log, or adds it to the ready items. After a failed append, it gets the ready items a second time,
-// and so skips the part that has matched already.
+// match finds an item in the log, or adds it to the ready items. After a failed append, it gets the ready items a second time.
+// It then skips what has matched already: the strict part (it.strictMatched), and the first it.done bytes of a delta.
 func (a *Aligner) match(ctx context.Context, it *item) (Verdict, error) {
 	switch {
 	case it.class == classLive:
@@ -64,6 +69,7 @@ func (a *Aligner) append(it *item) (Verdict, error) {
 		if a.readyBytes > maxAheadBytes {
 			return 0, a.tooFarApart(it)
 		}
+		// In the log, the item would close a stream that the replay has not closed, so that stream could not continue.
 		if a.endsUnreachedStream(it) {
 			return 0, diverged(a.ahead.first(), it, "type", "")
 		}

@@ -7,6 +7,9 @@ import (
 
 // A replayed delta consumes the stored text of its message or tool call. If the log has "He", "llo" and the replay sends "Hel",
 // then "lo" is left in the buffer for the next delta. it.done counts the bytes of the replayed delta that the log has.
+//
+// That buffer is a.ahead. a.append adds an item that the log lacks to a.ready, where it waits to be written. VerdictHeld
+// says that there is nothing to write.
 
 // matchDelta compares a delta with the stored text of its id. Text beyond the log's end is appended.
 func (a *Aligner) matchDelta(ctx context.Context, it *item) (Verdict, error) {
@@ -60,6 +63,7 @@ func (a *Aligner) matchEmpty(ctx context.Context, it *item) (Verdict, error) {
 	if len(a.ready) > 0 {
 		return a.append(it)
 	}
+	// Read on while the replay has reproduced all that was read, to see whether the log ends here.
 	for a.ahead.caughtUp() {
 		read, err := a.readNext(ctx, it)
 		if err != nil {

@@ -44,6 +44,7 @@ func (api *API) claim(c *gin.Context) error {
 		return err
 	}
 	if r.wait > 0 {
+		// A claim that waits counts against the node's limit of waiting readers, and is freed from the server's time limits.
 		end, err := api.Live.Admit(c)
 		if err != nil {
 			return err

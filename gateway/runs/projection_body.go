@@ -97,6 +97,7 @@ func isImported(run *event.Run) bool {
 // expectedSize returns how many bytes to reserve for the projection's value.
 func (part selection) expectedSize(fold projection.Fold) int {
 	size := fold.Size()
+	// The ETag has a suffix if the request is for a brief tool history, or for the newest messages.
 	if part.suffix() != "" || part.known != nil || part.page.Turns > 0 {
 		return 0 // the response has only a part, and grows as it is written
 	}

@@ -51,6 +51,7 @@ func (x *excerpt) wantStep(s mergedStep) error {
 			return err
 		}
 	}
+	// A tool's TOOL_CALL_RESULT that the transcript lacks must be read, too.
 	if s.lacksStoredResult() {
 		x.want(s.outcome.part.run, s.outcome.resultOffset)
 	}
@@ -60,6 +61,7 @@ func (x *excerpt) wantStep(s mergedStep) error {
 func (x *excerpt) renderStep(s mergedStep) event.EarlierStep {
 	// The host computes the step's idempotency key from the run and the name with which it first began. For a run that is a
 	// retry, the original run (First) counts.
+	// A part is what one run has stored about the step, and the oldest comes first.
 	first := s.parts[0]
 	out := event.EarlierStep{RunID: cmp.Or(first.run.First, first.run.ID), Name: first.name, Records: []event.EarlierRecord{}}
 	for _, e := range s.entries {

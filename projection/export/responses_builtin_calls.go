@@ -9,6 +9,7 @@ import (
 
 // OpenAI's Responses API has built-in tools that the program runs, such as a shell. It rejects a prompt in which such a call lacks
 // its result. This file adds these results to the model's original replies, and removes the items that cannot go into a prompt.
+// An original reply has the items as the model has sent them. It is "restored": it replaces its messages from the transcript.
 //
 // For example, a reply has the items reasoning, shell_call and message. The transcript has the call with its result, as an
 // [exchange]. From that, the reply gets a shell_call_output. Without the exchange, the call must go, and the reply is no longer
@@ -40,7 +41,8 @@ func completeResponses(groups []messageGroup) {
 	}
 }
 
-// complete rewrites a reply in place.
+// complete rewrites a reply in place. It reads the items from reply.pieces, and the exchanges of built-in tools from
+// reply.builtIn. The items that can stay go back into reply.pieces, and the results that it makes go into reply.outputs.
 func (c builtInCalls) complete(reply *originalReply) {
 	exchanges := map[string]exchange{} // by the id that the call has in the reply
 	for _, e := range reply.builtIn {
@@ -50,6 +52,7 @@ func (c builtInCalls) complete(reply *originalReply) {
 	// Reasoning needs an item after it.
 	isWhole := len(items) == len(reply.pieces) && text(items[len(items)-1], "type") != "reasoning"
 	reply.pieces = nil
+	// kept has the items that stay, by their pairID, or else by their own id.
 	kept := map[string]bool{}
 	for _, item := range items {
 		id, needsOwnID := pairID(item), !slices.Contains(optionalID, text(item, "type"))
@@ -62,6 +65,7 @@ func (c builtInCalls) complete(reply *originalReply) {
 		}
 		kept[cmp.Or(id, text(item, "id"))] = true
 		if c.needsResult(item) {
+			// A reused id is replaced. outputFor then builds the call's result from the exchange.
 			if c.inPrompt[id] { // an earlier call has this id, but that of the exchange is unique
 				item = withText(item, pairField(item), exchanges[id].id)
 			}

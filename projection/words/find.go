@@ -9,6 +9,8 @@ import (
 // This file looks for the terms of a query in texts. It converts a text to canonical form in parts of about 8 KiB, so that a long
 // text needs little memory. A term can begin in one part and end in the next, so each part is searched together with the end of
 // the part before, its "overlap".
+//
+// The canonical form is normalized and has no case. The terms, which are the query's words and phrases, have it already.
 
 // Match is the position of a query's first word in a text. The conversion of a part changes lengths, so the position has two numbers.
 type Match struct {

@@ -8,7 +8,8 @@ import (
 )
 
 // comparison finds the first difference between two trials, and puts it into words. A trial is one execution of the agent in a
-// crash test. got is usually a trial with a crash, and want is one without. It compares their runs first, and then their effects.
+// crash test. got is usually a trial with a crash, and want is one without. It compares their runs first, and then their effects
+// (trial_diff_effects.go). A differing key of an effect counts only if want and again agree on it, because it can be random.
 type comparison struct {
 	got, want *report
 	again     *report // a second trial like want, or nil

@@ -68,6 +68,7 @@ func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadabl
 	at.restartIfOutdated(st, p.retention, s.ended.Moved.Swap(false))
 	defer func(began time.Time) { at.worked += time.Since(began) }(time.Now())
 	err := st.ViewWhole(func(txn *badger.Txn) error {
+		// stepBack moves the position back in EndedByTerm, where runs that were flushed meanwhile can come before it.
 		return errors.Join(at.stepBack(txn), p.scanPart(txn, at, stored.EndedByTerm), p.scanPart(txn, at, stored.EndedByEnd))
 	})
 	if err != nil {

@@ -27,6 +27,7 @@ func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.
 		if err != nil {
 			return err
 		}
+		// When the run gets its turn, the interrupts of runs that are newer than NewestAsker are cancelled.
 		d.Turn, d.NewestAsker = event.TurnQueued, newest
 	} else {
 		// The run has its turn at once. It waits only for its start time, if that has not come yet.
@@ -73,6 +74,7 @@ func updateDispatchAfterEvents(tx *transaction, r *stored.Run, first event.Offse
 	// assigns runs on the leader, must stop offering it.
 	case first == 1 && !concernsLessor(r):
 		tx.notifyLessor(r, withoutRenewal)
+	// A claim has got the run after the death of a host. The events can be the progress that ends the suspicion against it.
 	case r.Dispatch != nil && r.Dispatch.TakenOver:
 		recordProgress(tx, r, events)
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// Run B has the approval for the tool call c1, and waits behind the open run A. A's events become a part of B's history. So A must
-// not write another call c1, which B would execute, nor raise another interrupt with the approved id.
+// This file protects an approval whose run waits behind an older run. Say run B has the approval for the tool call c1, and waits
+// behind the open run A. A's events become a part of B's history. So A must not write another call c1, which B would execute, nor
+// raise another interrupt with the approved id.
 //
 // Of a stored interrupt, Call is the id of its tool call, AskedBy the run that has raised it, and ApprovedBy the run with the approval.
 
@@ -33,7 +34,8 @@ func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) 
 	}
 	for _, id := range stored.SortedKeys(approved) {
 		i := approved[id]
-		// r comes before the approving run, and lists calls that were not compared with this approval.
+		// r comes before the approving run, and an event puts whole calls into the transcript. The node that proposed it had to
+		// compare these with all approvals of the thread, and has missed one.
 		if i.Call != "" && createdBefore(r.SID, i.ApprovedBy) && lacksReview(&t, events) {
 			return &event.StaleReview{}, nil
 		}
@@ -86,6 +88,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 	if writesCall(tx, e) {
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
+	// Dialogue.Asked has the ids of the interrupts that the event raises.
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
 		return false, nil
 	}
@@ -101,10 +104,10 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 	return meansOlderCall(tx, r, i)
 }
 
-// meansOlderCall is for a run r that raises an interrupt with the same id and the same call id as the approved interrupt i. It reports
-// whether r means a different call. For example, the runs A and B overlap, and each writes its own call c1. B raises its interrupt first, and
-// it is approved. If the older A now raises its own, the approving run could execute A's c1. The two mean the same call only if both repeat the
-// interrupt of a third run.
+// meansOlderCall is for a run r that raises an interrupt with the same id and the same call id as the approved interrupt i. It
+// reports whether r means a different call. For example, the runs X and Y overlap, and each writes its own call c1. Y raises its
+// interrupt first, and it is approved. If the older X, which is r, now raises its own, the approving run could execute X's c1.
+// The two mean the same call only if both repeat the interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
 		return false, nil
@@ -113,7 +116,7 @@ func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, 
 	if err != nil {
 		return false, err
 	}
-	// B has written its call itself, so r means another one.
+	// Y has written its call itself, so r means another one.
 	if !mayRepeatInterrupts(interrupted) {
 		return true, nil
 	}
@@ -124,9 +127,10 @@ func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, 
 // mayRepeatInterrupts reports whether r has resumed interrupts. Such a run can raise the other open ones again, with the same ids.
 func mayRepeatInterrupts(r *stored.Run) bool { return r.Answers > 0 }
 
-// carryOver copies to a new interrupt the approval of the older interrupt with the same id. FormerAsker becomes the newest of the
-// runs that have raised this id before. If that is newer than the interrupt's own run, readers know that the current transcript
-// can have another call under the call's id.
+// carryOver keeps an approval when [recordRaisedInterrupts] replaces an interrupt by i, a new one with the same id.
+//
+// FormerAsker becomes the newest of the runs that have raised this id before. If that is newer than i's own run,
+// readers know that the current transcript can have another call under the call's id.
 func carryOver(i, replaced *stored.Interrupt) {
 	i.ApprovedBy, i.Pinned, i.FormerAsker = replaced.ApprovedBy, replaced.Pinned, replaced.AskedBy
 	if createdBefore(replaced.AskedBy, replaced.FormerAsker) {

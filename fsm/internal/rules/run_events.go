@@ -60,8 +60,7 @@ func checkInterruptRefs(tx *transaction, r *stored.Run, events []event.Event, se
 }
 
 // addBareEvent adds an event that was sent by itself. Some clients of Durable Streams instead wrap each event in a numbered
-// record. The first event of a run decides which form it stores. r
-// must come from [writableRun].
+// record. The first event of a run decides which form it stores. r must come from [writableRun].
 func addBareEvent(tx *transaction, r *stored.Run, raw []byte) {
 	if r.Tail == 0 {
 		r.Framing.Records = false
@@ -93,5 +92,6 @@ func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events [
 	if r.Tail > 1 {
 		beginTimeout(tx, r)
 	}
+	// Store the walk's progress in the run. After a terminal event, this ends the run.
 	return advanceRun(tx, r, walk)
 }

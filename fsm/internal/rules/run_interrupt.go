@@ -77,6 +77,7 @@ func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at e
 	if tx.level >= event.LevelConversations {
 		toolCalls = event.AskedCalls(e.Raw)
 	}
+	// The terms of an interrupt say until when, by whom and how it can be resumed.
 	var terms map[string]event.Terms
 	if len(raised) > 0 && tx.level >= event.LevelRetries {
 		terms = event.AskedTerms(e.Raw)

@@ -68,7 +68,8 @@ func mayWrite(r *stored.Run, c *event.AppendRunStream) event.Refusal {
 	return nil
 }
 
-// admitMessages makes the checks of an append that depend on its events, and returns the state of the grammar after them.
+// admitMessages makes the checks of an append that depend on its events, and returns the state of the grammar after them. That
+// is nil if there are no events.
 func admitMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
 	grammar, refusal, err := checkMessages(tx, r, m)
 	if refusal != nil || err != nil {
@@ -113,6 +114,7 @@ func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, pro
 			return event.Result{}, err
 		}
 	} else {
+		// An expired lease becomes live again, because no other host has acquired the run.
 		reviveRun(tx, r)
 	}
 	isHeld := r.Lease == event.LeaseStateHeld

@@ -106,6 +106,7 @@ func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
 	if r.Work() != r.ID || !canBeContinued {
 		return false, nil
 	}
+	// The unfinished runs of a thread are those that are open, or have raised an open interrupt.
 	unfinished, err := n.unfinished(r.Thread)
 	return slices.ContainsFunc(unfinished, func(later *stored.Run) bool { return later.SID != r.SID && later.Work() == r.ID }), err
 }
