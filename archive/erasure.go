@@ -69,6 +69,7 @@ func (l *leader) erasureProgress(state *fsm.ArchiveState, q erasureRequest) even
 		return blocked("the leader was started without --archive")
 	}
 	p := event.ErasureProgress{State: l.erasures.submit(q)}
+	// l.problems has the errors of the leader's background jobs.
 	if problem := l.problems.first(); l.isErasureFailing(p.State, problem) {
 		if q.Start {
 			l.endBackoffs()

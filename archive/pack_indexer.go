@@ -29,7 +29,8 @@ const indexLevel = event.LevelRetries
 // writesIndexes reports whether the cluster has [indexLevel].
 func (n *node) writesIndexes() bool { return n.State.Roster().Level >= indexLevel }
 
-// unindexedPacks are the packs whose catalogs the leader must check.
+// unindexedPacks are the packs whose catalogs the leader must check. A listing of the bucket (orphan_objects.go) and reports of
+// nodes (rpc.go) add to them, too.
 type unindexedPacks struct {
 	added chan struct{} // capacity 1
 
@@ -107,6 +108,7 @@ func (s packIndexer) indexQueued(ctx context.Context) (failure error) {
 
 // indexPack writes the tables and the catalog of a pack, unless it has an intact catalog.
 func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
+	// The lock s.writing keeps this apart from the upload of a pack, and from the comparison with a listing of the bucket.
 	return s.writing.do(ctx, func() error {
 		pack, err := s.State.Pack(id)
 		// No catalog is written for a pack that has no runs any more (RetiredAt), that is in another cluster's folder, or that is

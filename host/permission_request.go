@@ -87,6 +87,7 @@ func (t *turn) raiseInterrupt() {
 		return
 	}
 	request.id, t.openRequest = interruptID(run.id(), run.handle.Epoch()), request
+	// The scribe translates ACP to AG-UI events. Its Ask returns those that end the run with the interrupt.
 	run.writeLast(func(scribe *translation.Scribe) []event.Event {
 		// First write the tool calls that the requests are about, also those of the queued ones, so that the user sees them all.
 		out := scribe.Announce(request.params)
@@ -97,6 +98,7 @@ func (t *turn) raiseInterrupt() {
 	})
 	t.host.spawn(func() {
 		defer close(request.stored)
+		// close waits until all events are written. After an error no decision will come here, so giveUp stops the agent's work.
 		if run.close() != nil { // the run no longer belongs to this host
 			t.giveUp()
 		}

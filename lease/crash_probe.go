@@ -13,6 +13,11 @@ import (
 // Say a run crashes each host after 5 s. Its first probe lasts 3 s. The host is still alive then, so the run has passed, and counts
 // like any other. If the host then dies with several suspects, that is one of the run's LateDeaths, and its next probe lasts 6 s.
 // So in the end, even a slow crash happens during a probe.
+//
+// A run's [event.Suspicion] has two more counts. Deaths is how many hosts have died with the run, and one makes it a suspect.
+// Strikes is how many of these deaths count against it, because the host had no other equally likely cause.
+//
+// An [offer] is a run that claims can get, now or after its present host. Its item has the state of its lease.
 
 // firstProbe is the length of a probe, as long as no host has died after the suspect had passed its probe.
 const firstProbe = 3 * time.Second
@@ -35,11 +40,13 @@ func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 	if o == nil || it.probed || it.state != event.LeaseStateHeld {
 		return
 	}
+	// it.since is when the present host got the run.
 	isSuspect, survived := o.suspicionOnHost().Deaths > 0, now-it.since
 	if !isSuspect || survived < firstProbe { // no probe is shorter
 		return
 	}
 	if survived >= rr.probeOf(o) {
+		// The run stays on its host. It is only entered again, now without a suspicion, so that the host can get other suspects.
 		rr.leaveHolder(o.host(), o)
 		it.probed = true
 		rr.holders.add(o.host(), o, o.suspicionOnHost())
@@ -78,8 +85,8 @@ func (hs holders) deferExpiry(it *leaseItem) bool {
 		return false
 	}
 	it.deferred = true
-	// Move the end to one nanosecond after the last lease of an unprobed suspect. A run that is only promised has no lease
-	// there.
+	// Move the end to one nanosecond after the last lease of an unprobed suspect. A promised run was only picked for a claim
+	// of this host, and has no lease there yet.
 	end := it.leaseEnd
 	for other, s := range hs[it.offer.host()].runs {
 		if s.Deaths > 0 && other.promised == nil {

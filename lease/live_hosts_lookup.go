@@ -11,6 +11,9 @@ import (
 // This file finds the hosts that could claim a run. Hosts that claim the same runs form a group, and each of their processes is an
 // instance of it (live_hosts.go). For a run in the thread "acme:7", the groups are those that claim exactly this thread, and those
 // that claim one of its prefixes: "", "a", "ac", and so on.
+//
+// A [presence] is a group or an instance. It is alive until the time in its field until, and a group's reach selects the runs
+// that it claims. The groups belong to [windowPauses], because a live host pauses the takeover windows of these runs.
 
 // covering returns the groups that claim the run, also if they are dead.
 func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {

@@ -13,6 +13,9 @@ import (
 //   - While it waits for its first host, it is enqueued: it is in the trees that claims search.
 //   - While a host holds it, it counts for that host, and uses one slot of "mail" and one of its limit.
 //   - If the lease expires, it is enqueued again. It keeps the slot in its limit.
+//
+// An offer is a run that claims can get, now or after its present host. Its item has the state of its lease, and its name is the
+// id of its thread. recount sets how it counts in the slots of its agent.
 
 // readyRuns knows which runs are ready, and which hosts have runs. It is only in the leader's memory. It is computed from what
 // the state machine reports about runs ([event.LeaseView]), the settings of agents, and the claims.

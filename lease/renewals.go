@@ -49,7 +49,9 @@ func (l *Lessor) renew(n name, epoch event.Epoch, leaseMs int64) (Renewal, error
 	case it.pending:
 		return Renewal{}, ErrJudged
 	}
+	// l.start is the time from which a lease counts that begins now.
 	left := it.renew(leaseMs, l.start())
+	// A renewal shows that the host has survived the run so far, which matters if the run is suspected of crashing hosts.
 	l.readyRuns.recordAlive(it, l.start())
 	l.schedule(it)
 	return Renewal{

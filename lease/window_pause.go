@@ -24,7 +24,8 @@ type windowPause struct {
 	shortest time.Duration           // the shortest window of the parked runs
 }
 
-// windowPauses begins and ends pauses, and resumes the parked runs.
+// windowPauses begins and ends pauses, and resumes the parked runs. It also has the live hosts, because the time for which a host
+// is alive is such a pause (live_hosts.go).
 type windowPauses struct {
 	now    func() time.Duration
 	ending map[*windowPause]struct{} // what expire checks: pauses with a known end, or ended ones with parked runs

@@ -10,9 +10,10 @@ import (
 // approval while the summary is written, and gets its result afterwards. Such a call is "uncovered". This file finds the messages
 // that must stay in the prompt for it. Instructions, which are system and developer messages, stay too.
 
-// survivors returns those of the covered messages that the summary does not replace: the instructions, and the messages with
-// uncovered calls, with their results.
+// survivors returns those of the covered messages, the older ones that the summary is about, that it does not replace: the
+// instructions, and the messages with uncovered calls, with their results.
 func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]bool) (instructions, calls []*message) {
+	// The id of a call is a raw JSON string, and keyOf decodes it.
 	isUncovered := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandonedCalls[keyOf(c.id)] }
 	stays := false
 	for _, m := range covered {

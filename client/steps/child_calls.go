@@ -55,7 +55,8 @@ func Call[T any](ctx context.Context, name string, child Child) (T, error) {
 		if err != nil {
 			return record{}, err
 		}
-		// Wait until the child has ended. w.call then has its final state.
+		// park blocks until the child has ended. w.call then has its final state. settle tells the watcher of all waits
+		// that this step has stored its outcome, or has given up.
 		w := &wait{key: t.key, call: state}
 		defer w.settle()
 		if err := t.park(ctx, w); err != nil {

@@ -49,6 +49,8 @@ func (x *execution) leave(why error) error {
 
 // leaveCancelled ends a run that was cancelled, or has timed out.
 func leaveCancelled(ctx context.Context, x *execution, why error) error {
+	// Give a result to the calls of the stopped tools. Then wait for the running step functions, but only if other work waits
+	// for the end of this run.
 	x.closeToolCalls(ctx)
 	x.awaitFunctions()
 	// Release the run with a takeover window of 0. The cluster then ends it at once, and gives each open call a result.
@@ -63,6 +65,7 @@ func leaveCancelled(ctx context.Context, x *execution, why error) error {
 // release lets another host continue the run.
 func (x *execution) release(ctx context.Context, why error) error {
 	h := x.handle
+	// claimed is nil if the program has acquired the run itself.
 	if x.claimed != nil && !x.stoppedByHost() {
 		// An error has stopped the work. After a release, the next claim would get the run at once, and fail in the same way.
 		// So let the lease expire instead. That makes a pause, and the cluster ends the run if it happens too often.

@@ -53,7 +53,8 @@ func (k InterruptKey) bytes() []byte {
 	return append(append(append(make([]byte, 0, 33), keyInterrupt), k.Thread[:]...), k.ID[:]...)
 }
 
-// ScanInterrupts adds a thread's interrupts to all. It skips keys with an empty value, which stands for a removed interrupt.
+// ScanInterrupts adds a thread's interrupts to all, by the fingerprints of their ids. It skips keys with an empty value, which
+// stands for a removed interrupt.
 func ScanInterrupts(txn *badger.Txn, thread Fingerprint, all map[Fingerprint]*Interrupt) error {
 	return scanInterrupts(txn, append([]byte{keyInterrupt}, thread[:]...), func(key InterruptKey, i *Interrupt) { all[key.ID] = i })
 }

@@ -11,7 +11,7 @@ import (
 // A [StreamID] is the internal id of a run or of a plain stream, and a "log" is the records of either. The methods that record
 // changes are in overlay_run.go, overlay_stream.go, overlay_log.go and overlay_thread.go.
 type Overlay struct {
-	// Meta describes the whole state up to and including this overlay, such as the last applied entry of the log.
+	// Meta describes the whole state up to and including this overlay, such as the last applied entry of the Raft log.
 	Meta Meta
 
 	// Runs.
@@ -108,7 +108,7 @@ func (o *Overlay) Grow(size int) {
 	o.Bytes += size + keyOverhead
 }
 
-// Dirty reports whether there is anything to write; the applied index alone counts too.
+// Dirty reports whether the overlay has Raft entries after the index flushed. Even without changes, that index must be written.
 func (o *Overlay) Dirty(flushed uint64) bool { return o.Meta.Index > flushed }
 
 // Mark records what changed of a run or stream, and about how many bytes that is.

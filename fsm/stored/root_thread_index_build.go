@@ -8,9 +8,11 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// This file builds the index of root threads (root_thread_index.go), in small steps. Each node does that itself: for a new state,
-// after a restore, and after an older version has run. That version can have left outdated entries. So building first removes all
-// entries, and flushes add none meanwhile.
+// A root thread is one whose newest run is no child. Their index (root_thread_index.go) lets a list of threads skip the children.
+//
+// This file builds that index, in small steps. Each node does that itself: for a new state, after a restore, and after an older
+// version has run. That version can have left outdated entries. So building first removes all entries, and flushes add none
+// meanwhile.
 //
 // Store.roots has the progress. Its field from is the key at which building continues, and the first byte of that key tells the phase.
 

@@ -13,6 +13,8 @@ import (
 //
 // A grant can prescribe an epoch, so that it is useless after a takeover. c.Write returns that epoch, or nil. It then replaces the
 // epoch of the command, and the caller may not acquire a new lease.
+//
+// The Caller is nil if access control is off.
 
 // Append checks one append, and sets the epoch that the caller's grant prescribes.
 func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
@@ -34,6 +36,7 @@ func (c *Caller) Append(ctx context.Context, b *event.Batch) error {
 		if err := c.checkCreateByAppend(ctx, b.Run, b.Events[0].Header.ThreadID); err != nil {
 			return err
 		}
+		// Apply does not see the request, so the command carries who has sent it.
 		if b.Sender, err = senderOf(ctx, c, b.Events[0].Header.ThreadID); err != nil {
 			return err
 		}
@@ -72,6 +75,7 @@ func (c *Caller) checkDecisions(ctx context.Context, id event.RunID, events []ev
 	if !hasDecisions(events) {
 		return nil
 	}
+	// Before the thread is looked up, check that the caller may create runs anywhere.
 	if err := c.Some(event.MayCreate); err != nil {
 		return err
 	}

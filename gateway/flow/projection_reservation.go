@@ -71,6 +71,7 @@ func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 			return response.ErrOverloaded
 		}
 	}
+	// The data can be in memory several times at once, which the constant copies allows for.
 	err := a.resize(ctx, share{copies * need.Bytes, need.Remote})
 	if err == nil {
 		a.returnSlot()

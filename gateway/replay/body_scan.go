@@ -6,6 +6,8 @@ import (
 
 // This file finds the bounds of the events in the buffer of an [eventStream]. It only counts brackets and skips strings: the events
 // are parsed afterwards. An event can arrive in parts, so the scan keeps its state between calls.
+//
+// In the stream, at is the next byte of buf to scan, start is where the current event begins, and index counts the events so far.
 
 // scanState is where in the JSON text the scan is.
 type scanState struct {

@@ -94,6 +94,7 @@ func readRetry(c *gin.Context) (note event.RetryNote, err error) {
 // noteOfExisting returns the note of a retry that existed before the request. It rejects a request for something that this
 // retry does not do.
 func (api *API) noteOfExisting(ctx context.Context, found event.Result, requested event.RetryNote) (note event.RetryNote, err error) {
+	// Wait until this node has applied the write that has found the retry.
 	if err := api.State.Reach(ctx, found.Index); err != nil {
 		return note, err
 	}
@@ -120,7 +121,8 @@ type retryReport struct {
 // proposed, and keptFailures has that retry's kept failures. The notes can differ only if the retry existed already.
 func reportOfRetry(planned, stored event.RetryNote, keptFailures []string, isWriter bool) retryReport {
 	report := retryReport{PassedRunIDs: stored.Passed}
-	// keptFailures does not describe a stored retry that runs other steps again than the planned one would.
+	// keptFailures does not describe a stored retry that runs other steps again than the planned one would. ByCancel turns on
+	// newer rules for cancelled steps, so it can differ if the cluster was upgraded in between.
 	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
 	switch {
 	case len(keptFailures) == 0, hasOtherPlan:

@@ -52,6 +52,7 @@ var errDrained = errors.New("draining")
 // without a snapshot, the client would lack the earlier messages of the thread.
 func (t *tail) awaitFirstEvent(ctx context.Context) error {
 	begun := false
+	// Follow calls the function again after each change. It can also return without an event, as when the node drains.
 	err := t.Follow(ctx, func() (flow.Next, error) {
 		run, err := t.api.Reader.RunHead(ctx, t.sel.run)
 		begun = err == nil && run.Tail > 0
@@ -135,7 +136,7 @@ func (t *tail) joinAt(ctx context.Context, at event.Offset) (events [][]byte, er
 		snapshot = projection.Connect(run.RunID, run.ThreadID, transcript, state, t.snapshot.known)
 	}
 	t.converter = projection.Join(run.RunID, run.ThreadID, transcript)
-	// The converter must see all that the client gets, so the snapshot passes through it, too.
+	// The converter must see all that the client gets, so the snapshot passes through it, too. Tell returns the events to send.
 	for _, e := range snapshot {
 		events = append(events, t.converter.Tell(e)...)
 	}

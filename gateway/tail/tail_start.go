@@ -60,7 +60,8 @@ func (t *tail) pastEnd(ctx context.Context, page *event.Page, err error) error {
 	return nil
 }
 
-// openResponse sends the headers, and the snapshot if the reader needs one. located is the result of locate.
+// openResponse sends the headers, and the snapshot if the reader needs one. A snapshot has the messages and the state so far, for
+// a reader that joins in the middle of the run (connect.go). located is the result of locate.
 func (t *tail) openResponse(ctx context.Context, located *event.Page) error {
 	switch t.snapshot.when {
 	case snapshotNow:
@@ -71,6 +72,7 @@ func (t *tail) openResponse(ctx context.Context, located *event.Page) error {
 		}
 		return t.sendSnapshot(ctx)
 	case snapshotSentEarlier:
+		// The later events must still be converted to fit the snapshot that the reader has.
 		if err := t.restoreConverter(ctx); err != nil {
 			return err
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// This file selects the messages for a prompt, from the branch that ends at the run q.head.
+// This file selects the messages for a prompt, from the branch that ends before the offset q.at of the run q.head. If q.resultsAt
+// is set, its tool calls also get later results: those that the run q.resultsHead, by default the head, has before that offset.
 //
 // Each host of that run must get the same prompt, also after an upgrade, because the names of its steps can depend on it. So the
 // rules are those of the level that the cluster had when the run began.
@@ -29,6 +30,8 @@ type promptRead struct {
 	packing projection.Packing // the rules by which the messages are selected
 	later   projection.Fold    // the transcript at resultsAt, from which tool calls get their results, or nil
 
+	// prompt_original_replies.go uses these to find the model's original replies. Hosts store them in step records, because they
+	// can have more than the transcript shows, such as signed reasoning.
 	runs          []projection.ThreadRun // of the branch. The head is the last
 	bytes         int                    // of the transcript
 	beforeSummary map[string]bool        // the ids of the messages that were written before the summary, and are still there
@@ -49,6 +52,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (*promptRead, erro
 		return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: head.Tail}
 	}
 	read := &promptRead{packing: projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}}
+	// These three choose rules by the cluster's level at the head's start. OlderRun: it began before event.LevelLifetimes.
 	read.packing.OlderRun = !q.roster().HadLifetimes(head.StartedAt)
 	read.packing.Weighed = q.roster().HadConversations(head.StartedAt)
 	read.kind = hosthistory.Kind(q.roster(), &head)

@@ -42,6 +42,7 @@ func (x *excerpt) addToolCall(out *event.EarlierStep, s mergedStep) {
 
 // missingResult returns the TOOL_CALL_RESULT for a call that has none, or nil if the host makes it.
 func (x *excerpt) missingResult(s mergedStep) json.RawMessage {
+	// s has one part for each earlier run with records of the step.
 	lastRun := s.parts[len(s.parts)-1].run
 	switch {
 	case s.mustNotRunAgain():

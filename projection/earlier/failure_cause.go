@@ -80,6 +80,7 @@ func (s *scope) lastSeenFailure() []*stepCall { return s.lastFailed((*stepCall).
 // failureWasSeen reports whether the caller of a failed step has got the failure. It has not if it had cancelled the step, or had
 // given it up after a lost race.
 func (c *stepCall) failureWasSeen() bool {
+	// A step's failures also include its cancels and interruptions, the oldest first.
 	endedByCancel := c.failures[0].kind == cancel // retries under older rules do not set isCancelled
 	return !endedByCancel && !c.isCancelled() && !c.isGivenUp()
 }

@@ -51,6 +51,7 @@ func (history *chainHistory) contentForRetry(retry *Run, i int, content []byte) 
 	content = withoutUsage(content)
 	// A retry from before [event.LevelCancelCauses] lacks ByCancel. It must keep the records with which it began.
 	if history.note.ByCancel {
+		// A host replays with the delays of the earlier host, but a retry gets no times. So the record carries its delay.
 		content = withElapsedMs(content, rec.elapsedMs)
 		// The agent need not call an optional step. If it calls several, the host hands over their results in the order of
 		// "turn". A record that only counts as an attempt (behindCut) has no result to hand over.

@@ -15,7 +15,8 @@ import (
 // that record is "undone" at position 4. The retry fails, too, and the user retries from "log". That cut is at position 2, before
 // the first retry. So the failure of "charge" counts again.
 
-// timeline is the history of a failed run and its failed retries, the "chain".
+// timeline is the history of a failed run and its failed retries, the "chain". From the positions of messages, calls and inbox
+// takes, retry_from_step.go finds what a cut drops, and retry_from_step_checks.go whether the cut is possible.
 type timeline struct {
 	records       []*retryRecord        // also those that a retry has undone
 	messages      map[string]int        // the position of each message's last event
@@ -106,6 +107,7 @@ func (t *timeline) rewind(cut int) []*retryRecord {
 	}
 	// Of the later records, the host needs those that begin a step other than a wait. With them, it counts the step's attempts,
 	// and ends a step that must not repeat as interrupted. They become optional, because the agent may now take another path.
+	// behindCut says that such a record only counts as an attempt.
 	attempts := slices.DeleteFunc(after, func(rec *retryRecord) bool { return !rec.begins() || rec.isWait })
 	for _, rec := range attempts {
 		rec.optional, rec.behindCut = true, true

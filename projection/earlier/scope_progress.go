@@ -11,6 +11,9 @@ import (
 //
 // For example, "charge" fails. The function calls "notify", which finishes, and then "ship", which stays open. So "charge" is
 // followedByCall, lastFinishedCall is the moment at which "notify" was called, and lastCall is that of "ship".
+//
+// The retry's note turns on newer rules: ByCause those for the step that has made the agent throw, and ByCancel those for cancels
+// and races.
 
 // scopeProgress is what the function of a scope has done after the ends of its steps.
 type scopeProgress struct {
@@ -24,7 +27,7 @@ type scopeProgress struct {
 	followedByCancel map[*stepCall]bool // another step was cancelled directly after the outcome of this one, or has lost to it
 	ranInParallel    map[*stepCall]bool // this step has overlapped with another one
 
-	sleeps sleepEnds
+	sleeps sleepEnds // when the function's sleeps have run out, for step_timeouts.go
 }
 
 // progressOf collects what the function of s has done.

@@ -12,11 +12,12 @@ import "github.com/runlog/runlog/event"
 type scope struct {
 	calls    []*stepCall
 	byName   map[string]*stepCall
-	outcomes []*stepCall // the steps whose result or failure its function has got, in that order
+	outcomes []*stepCall // the steps whose result or failure its function has got, in that order. Each step adds itself
 }
 
-// agentScope builds the tree, and returns its top scope. note says which rules the retry follows. They have grown twice, first
-// with ByCause and then with ByCancel, and a retry keeps those with which it was created.
+// agentScope builds the tree, and returns its top scope. note says which rules the retry follows. They have grown twice, and a
+// retry keeps those with which it was created. With ByCause, the step whose failure has made the agent throw always runs again.
+// With ByCancel, the retry also looks at which steps the program has cancelled, and which have lost a race.
 func agentScope(records []*retryRecord, note event.RetryNote) *scope {
 	agent := &scope{}
 	losses := map[*stepCall]raceLoss{}
@@ -25,6 +26,7 @@ func agentScope(records []*retryRecord, note event.RetryNote) *scope {
 		if note.ByCause {
 			step.inferCall(rec, position) // an outcome can be the only sign that the step was called
 		}
+		// Both apply methods update the step's begin, end and outcome from the record.
 		if note.ByCancel {
 			step.applyWithCancels(rec, position)
 			if rec.hasLostRace() {
@@ -34,7 +36,7 @@ func agentScope(records []*retryRecord, note event.RetryNote) *scope {
 			step.apply(rec, position)
 		}
 	}
-	// Only now are all winners in the tree.
+	// Only now are all winners in the tree. A loser is awaitable if the program can still wait for it.
 	for loser, loss := range losses { // the order does not matter: each iteration changes only its loser
 		loser.lostTo, loser.awaitable = loser.parent.byName[loss.winner], loss.awaitable
 	}
@@ -84,7 +86,7 @@ func (s *scope) addStep(c *stepCall) {
 }
 
 // resetForAttempt clears a scope for the next attempt of its function. It keeps only the failed tools, and the unfinished steps around them.
-// A failed tool does not run again in the next attempt, so its failure can end that attempt too.
+// A failed tool does not run again in the next attempt, so its failure can end that attempt too. It is marked as inherited.
 func (s *scope) resetForAttempt() {
 	calls := s.calls
 	*s = scope{byName: map[string]*stepCall{}}

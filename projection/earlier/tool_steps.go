@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// This file picks the tool steps of earlier runs that a later run may have to continue: those that execute a call of a previous run.
+// This file picks the tool steps of earlier runs that a later run may have to continue: those that execute a call which their own
+// run has not made, but a run before it.
 //
 // For example, run 1 makes the call c1 and asks for approval. Run 2 resumes that interrupt, and runs "tool:c1#1". Its model then
 // makes the call c2, run 2 begins "tool:c2#1", and fails. Only "tool:c1#1" counts. Run 2 "was reopened": its interrupt is open again.
@@ -19,6 +20,7 @@ func (f *toolFinder) toolSteps(journals []*journal) (tools []part) {
 			switch {
 			case hasRaisedInterrupt(tool): // it waits, and was not cut off
 			case f.onlyLooksLikeTool(tool):
+				// With this mark, journal.inTool treats the step like any other step of the agent.
 				j.noTools[tool.name] = true
 			default:
 				tools = append(tools, tool)
@@ -35,6 +37,7 @@ func (f *toolFinder) toolsForPreviousCalls(j *journal) (tools []part) {
 	for _, r := range j.records {
 		if isToolStep(r.name) && !seen[r.name] { // the first record of a tool decides
 			seen[r.name] = true
+			// callInRun says that the journal's own run has written the tool call.
 			if !r.callInRun || f.hasFinishedEditedCall(j, r) {
 				indexes[r.name] = len(tools)
 				tools = append(tools, part{run: j.run, name: r.name})
@@ -60,10 +63,12 @@ func (f *toolFinder) hasFinishedEditedCall(j *journal, first *record) bool {
 	if !f.wasReopened(j.run) || !slices.ContainsFunc(j.records, isSuccess) {
 		return false
 	}
+	// The step's name has the call's id. Models reuse ids, so callMeantBy finds which call of the transcript this run means.
 	id, _ := callOf(first.name)
 	call := f.callMeantBy(j.run, id)
 	wasApproved := slices.ContainsFunc(f.decisionsAbout(f.decisions[j.run], call.ID), decision.approves)
-	// If the older call had a result before this run, the same id has started a new call.
+	// If the older call had a result before this run, the same id has started a new call. Follows is the run before this one on
+	// its branch, and Answered says that a call has a result.
 	return wasApproved && !projection.CallWithID(f.transcript(j.run.Follows), call.ID).Answered
 }
 
@@ -73,8 +78,8 @@ func hasRaisedInterrupt(tool part) bool {
 	return tool.run.Status == event.StatusWaiting && !slices.ContainsFunc(tool.records, endsTool)
 }
 
-// onlyLooksLikeTool recognises an agent's own step with a name such as "execute:plan". Tools that hide their output have that
-// prefix, too, but no call has the id "plan".
+// onlyLooksLikeTool recognises an agent's own step with a name such as "execute:plan". The step of a tool has that prefix, too,
+// instead of "tool:", if readers must not see its value (hidesOutput). But no call has the id "plan".
 func (f *toolFinder) onlyLooksLikeTool(tool part) bool {
 	id, _ := callOf(tool.name)
 	return hidesOutput(tool.name) && f.wasReopened(tool.run) && !f.callMeantBy(tool.run, id).Known

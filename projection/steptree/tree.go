@@ -69,6 +69,7 @@ func (b *Builder) addToStep(r event.Record, f fields) {
 		s = b.insert(name, r)
 	case what == stepEnds && b.mayHaveBegunEarlier(name):
 		s = b.insert(name, r)
+		// This run has only the end of the step. Start an attempt, so that the record has one to end.
 		b.change(s, func() { s.begin(r, nil) })
 	default:
 		return

@@ -28,7 +28,7 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 	case call.cleansUp:
 		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: call.child}
 	}
-	// The child has failed, so the retry will retry it, too. That must be possible.
+	// The child has failed, so the retry will retry it, too. plans.of plans that, and returns a refusal if it is impossible.
 	_, err = plans.of(ctx, call.child)
 	refusal, refused := errors.AsType[*event.NotRetryable](err)
 	switch {

@@ -55,6 +55,7 @@ func (rd *RetryReader) withRetry(ctx context.Context, id event.RunID, use func(*
 
 // withChain calls use with a failed run and the runs that it has retried, the oldest first.
 func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*earlierLog, []*earlier.Run) error) error {
+	// Package earlier gets the events of a run from log, which needs an open read of that run in its map reads.
 	log := &earlierLog{ctx: ctx, reads: map[*earlier.Run]*state.RunRead{}}
 	var chain []*earlier.Run
 	for id != "" {

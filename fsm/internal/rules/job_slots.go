@@ -31,6 +31,7 @@ func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 		return !open.Reached(r.Thread, d.Limit)
 	}
 	// A host steals the run from a holder without the slot. It gets the run only if the run could take its slot back at once.
+	// PlaceWith is the run's state from the table above, except that an expired lease that still counts is always PlaceTaken.
 	if hasYielded := d.PlaceWith(r.Lease) != event.PlaceTaken; hasYielded && tx.level >= event.LevelEndings {
 		return open.PlaceAfterYield(r) == event.PlaceTaken
 	}

@@ -50,13 +50,16 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	}
 	tx.changes.Relabel(r) // dismissInterrupts can change the agent of r, so note the old entries of the index for removal
 	d := *r.Dispatch
+	// Cancel the interrupts that the user could not know when they sent r's message.
 	if err := dismissInterrupts(tx, r, &d); err != nil {
 		return err
 	}
+	// Only a queued run needs NewestAsker. From now on r waits for its start time, if that is still ahead.
 	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
 	if waitsForLaterRetry(tx, open) {
 		d.Await = event.Await{Retry: true}
 	}
+	// Store d, and announce r if it is ready now.
 	advanceDispatch(tx, writableRun(tx, r), d)
 	return nil
 }

@@ -43,6 +43,7 @@ func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64)
 	if awaitsFirstTurn(r) {
 		skipTurn(r)
 	} else {
+		// Tell the run's watches and the lessor about the request. The lease is not extended.
 		leaseChanged(tx, r, withoutRenewal)
 	}
 	tx.announce(event.ChangeCancelRequested, r)
@@ -75,6 +76,7 @@ func endIfWaiting(tx *transaction, r *stored.Run) error {
 			return err
 		}
 	}
+	// Deferred means that the run waits for its turn, or for what Await names, such as a time.
 	if stillWaits := r.Dispatch.Deferred() && !r.Ended(); stillWaits {
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{} })
 		leaseChanged(tx, r, withoutRenewal)

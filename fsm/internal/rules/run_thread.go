@@ -29,7 +29,8 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	return nil
 }
 
-// leaveThread removes a deleted run from its thread. Its position is not used again. purged says that retention has deleted it.
+// leaveThread removes a deleted run from its thread, together with the interrupts that it has raised. Its position is not used
+// again. purged says that retention has deleted it.
 func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	t, err := writableThread(tx, r.Thread)
 	if err != nil {

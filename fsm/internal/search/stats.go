@@ -12,7 +12,8 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls.
+// Statistics add up the tallies of runs. A tally has the counts of one run, such as its tokens and tool calls. It also has the
+// run's "late results": those for tool calls that an earlier run of the thread has made.
 
 // Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
 // after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
@@ -44,6 +45,7 @@ type statsRequest struct {
 	withoutHost map[event.WaitReason]uint64 // the open runs that have no host, by the reason
 
 	// readLaterFrom is nil unless the filter can omit the run that has the result of a tool call: see stats_late_results.go.
+	// It has for each thread the run after which the late results were read already.
 	readLaterFrom map[event.ThreadID]event.Ordinal
 }
 

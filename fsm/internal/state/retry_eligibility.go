@@ -18,8 +18,8 @@ import (
 type AfterFailure struct {
 	Retry   *stored.Run   // the retry of the failed run, if it has one
 	MovedOn bool          // another turn has begun
-	Waiting *stored.Run   // the oldest open run that no host has seen
-	Behind  bool          // the retry of an earlier turn is open
+	Waiting *stored.Run   // the oldest open run that no host has seen. A new retry goes before it
+	Behind  bool          // the retry of an earlier turn is open. A new retry queues behind it
 	Passed  []event.RunID // the later runs that a new retry passes
 }
 
@@ -64,6 +64,7 @@ func (l *laterRunSearch) visit(s *State, n event.Ordinal, isIdle func(event.RunI
 		return err
 	}
 	firstOfRun, err := findFirst(s, r)
+	// A run that was skipped, for example by a cancel while it was queued, has never had its turn, and does not count.
 	if err != nil || r.Dispatch.OrZero().Turn == event.TurnSkipped {
 		return err
 	}
