@@ -23,8 +23,8 @@ type RetryNote struct {
 	// cancelled step B, then B runs again together with A. And a step that is recorded as the loser of a race keeps its failure
 	// or its cancel.
 	ByCancel bool `json:"byCancel,omitempty"`
-	// RetryKept is an option of the request: the ambiguous steps ([RetryDoubts]) run again, instead of keeping their outcome. It
-	// also applies to the children that the retry continues. It needs ByCancel.
+	// RetryKept is an option of the request. Normally a step keeps its outcome if it is unclear whether the agent has gone on
+	// without it ([RetryDoubts]). With RetryKept it runs again, also in the children that the retry continues. It needs ByCancel.
 	RetryKept bool `json:"retryKept,omitempty"`
 	// Forced is the option "force": the retry ignores each [RetryObstacle.Forceable] obstacle, also in the children that it
 	// continues. It is stored as [Run.Forced], and so not in this JSON.

@@ -9,6 +9,9 @@ import (
 
 // When a deadline has passed, the Lessor returns a verdict, such as the command to let a lease expire. The leader proposes it, and
 // then calls [Lessor.Answered]. In between, the item of that run or lock is pending, and gets no other verdict.
+//
+// l.deadlines is a heap of these items. An item's key is the time of its next verdict on l.now, the Lessor's own clock of
+// "counted" time. l.undecided counts the verdicts without a result, so that [Lessor.Idle] is false until they have one.
 
 // Due returns at most limit verdicts that are due now, earliest first: [event.LapseLease], [event.ExpireRun],
 // [event.EnforceCancel] and [event.LapseLock], and then [event.FailGivenBack]. The caller must set the field MaxBytes in those
@@ -44,6 +47,7 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 			due = append(due, it.command(verdict))
 		}
 	}
+	// Add the verdicts about ready runs that a host could not continue.
 	due = l.dueGivenBack(due, limit, now)
 	l.undecided += len(due)
 	return due

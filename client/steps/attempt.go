@@ -84,6 +84,7 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 	var value json.RawMessage
 	// Count the function as running until it really returns, also after its timeout; see running_functions.go.
 	ended := a.outer.execution.functions.begin()
+	// isolate starts the goroutine, and turns a panic into an error.
 	returned := isolate(func() (err error) {
 		defer ended()
 		if value, err = fn(a.inner.enter(ctx), a.step); err == nil {

@@ -46,6 +46,7 @@ func Interrupt(ctx context.Context, q Question) error {
 		return err
 	}
 	defer s.execution.openSteps.exit(s, unnamedStep)
+	// clock.expiry moves ExpiresAt later if the cluster's clock is clearly ahead of this host's.
 	q.Reason, q.ExpiresAt = cmp.Or(q.Reason, "input_required"), s.execution.clock.expiry(q.ExpiresAt)
 	interrupt := struct {
 		Question

@@ -25,9 +25,10 @@ type stepHistory struct {
 	// and none has begun since.
 	cutOffEarlier bool
 
+	// journal_reading.go sets failuresBeforeRetry when it has read the records that a retry inherits.
 	failures            int     // the number of retry records
 	failuresBeforeRetry int     // those failures that were before a retry of the run. They use up no attempts
-	lastError           *record // the last of those failures
+	lastError           *record // the error of the last retry record
 
 	until event.Time  // the end of its wait, or the time of its next attempt
 	stamp *clockStamp // converts until to the clock of another host

@@ -10,6 +10,7 @@ import (
 
 // When the work on a run stops, for example after a cancel, its running attempts store no record. But they may have used tokens of
 // a model, and their tool calls need a result. So the execution tracks its attempts, and stores these things before it leaves.
+// x.unstored has the attempts whose token usage is in no record yet, each with its number in the order of their starts.
 
 // newStep begins an attempt. The id of its message differs from those of all other attempts of all hosts.
 func (x *execution) newStep(key string, attempt int) *Step {

@@ -81,6 +81,7 @@ func (a *Aligner) buffer(it *item) {
 		}
 		s.bytes += len(it.event.Raw)
 	case classDelta:
+		// A delta can end other texts, which were open as *_CHUNK events. It becomes a bound in those.
 		a.boundClosedStreams(it)
 		if len(it.text) == 0 {
 			a.matched++ // an empty delta leaves nothing to reproduce

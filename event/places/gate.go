@@ -26,7 +26,8 @@ type Gate struct {
 // Gate returns the decisions under those settings, which can be nil.
 func (c *Count) Gate(settings *event.Agents) *Gate { return &Gate{count: c, settings: settings} }
 
-// Admits reports whether a ready run may get a host.
+// Admits reports whether a ready run may get a host. It needs a free slot, with three exceptions. Two are explained below.
+// The third, [Gate.Unblocks], is for a run that blocks others while all users of its agent's slots can be waiting.
 func (g *Gate) Admits(r Run) bool {
 	free := g.Free(r.Agent)
 	return free > 0 || free == 0 && g.takesLentSlot(r) || g.borrowsFromAncestor(r) || g.Unblocks(r)
@@ -48,7 +49,7 @@ func (g *Gate) takesLentSlot(r Run) bool {
 }
 
 // borrowsFromAncestor reports whether r may use the slot of a run from which it descends. That run must be a lender of the same
-// agent, or have a slot of an agent that is in a [Gate.Deadlock] with r's.
+// agent, or have a slot of an agent that is in a [Gate.Deadlock] with r's. Lenders and callers are named by their threads.
 func (g *Gate) borrowsFromAncestor(r Run) bool {
 	lenders := g.count.of(r.Agent).lenders
 	for caller := range r.Callers() {

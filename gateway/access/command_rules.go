@@ -120,11 +120,13 @@ func (c *Caller) control(cmd event.Command) (event.Command, error) {
 
 // patchRun checks PATCH on a run. Changing the retention time also needs delete, because it decides when the run is purged.
 func (c *Caller) patchRun(ctx context.Context, cmd event.PatchRun) (event.Command, error) {
+	// epoch is nil unless the caller's grant is limited to one epoch.
 	epoch, err := c.Write(ctx, cmd.Run)
 	if err == nil && cmd.Retain != nil {
 		err = c.Run(ctx, event.MayDelete, cmd.Run)
 	}
 	if err == nil {
+		// A grant can fix values of the metadata, and the patch must not change these.
 		err = checkFixedPatch(ctx, c, &cmd)
 	}
 	if epoch != nil {

@@ -94,6 +94,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		r.Metadata = json.RawMessage("{}")
 	}
 	if api.hasNoSteps(ctx, r, page.Records[0]) {
+		// Empty lists save the host the requests for the run's step records, and for those of earlier runs.
 		r.Records, r.Earlier = json.RawMessage("[]"), json.RawMessage("[]")
 	}
 	return true

@@ -41,6 +41,8 @@ func (api *API) awaitIdle(ctx context.Context) (working []event.RunID, _ error) 
 		roundBegan := time.Now()
 		api.rounds.begin()
 		var now activity
+		// Poll for at most length. now.due: the time of a wait, a timeout or a schedule has come. now.aboutToChange: a run is
+		// ready for a host, or its cancel is requested. now.held has the runs that hosts have.
 		idle, err := await(ctx, length, func() bool {
 			now = api.currentActivity()
 			working = api.working(now)

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
+// This file streams the changes of all runs to one reader of GET /v1/changes. f.next is the offset of the next read, and f.sent
+// the number of changes sent. f.tail says that the reader has asked to begin at the tail.
+
 // serveStream sends the changes as lines or as server-sent events. If f.Finite is set, it ends at the tail. Otherwise it waits there
 // for new changes.
 func (f *changeFeed) serveStream(ctx context.Context) error {
@@ -39,6 +42,7 @@ func (f *changeFeed) serveStream(ctx context.Context) error {
 
 // send writes the next changes. Its result says whether to read again at once, to wait for a change, or to end.
 func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
+	// Visible leaves out the changes that the reader may not see. page.Next is beyond those, too.
 	page, err := f.changes.Visible(ctx, f.next, f.readLimit())
 	if errors.Is(err, event.ErrOffsetOutOfRange) && !f.Finite {
 		return flow.Wait, nil // this node has replaced its state, as in a repair, and has not caught up yet

@@ -10,7 +10,8 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// This file reads a model's original replies from the step records of one run.
+// This file reads a model's original replies from the step records of one run. A prompt needs them, because a transcript lacks
+// parts of a reply, such as encrypted reasoning. s.wanted has the message ids of the replies that the prompt needs.
 //
 // A record need not repeat the texts of its reply. Say a host appends three text events at the offsets 7 to 9, and the record at
 // 10. The record then has Emitted = 3, and the texts come from these events.

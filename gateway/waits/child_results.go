@@ -17,7 +17,8 @@ import (
 // ended, and the host gets their results with its next request.
 const maxValuesBytes = 4 << 20
 
-// states returns the state of each call of a request. Nobody waits for a deferred child, so its state is left out.
+// states returns the state of each call of a request. A deferred child starts only after its caller has ended. Nobody waits for
+// it, so its state is left out.
 func (api *API) states(ctx context.Context, wanted []callRequest) ([]event.Call, error) {
 	calls, size := make([]event.Call, len(wanted)), 0
 	for i := range wanted {

@@ -52,6 +52,7 @@ func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	} else {
 		c.merge(u)
 	}
+	// Mark the call as undecided, unless it was allowed before.
 	s.calls[u.ToolCallID].awaitDecision()
 	return out
 }

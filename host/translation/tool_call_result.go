@@ -14,6 +14,7 @@ import (
 // another event contains it.
 func (s *Scribe) end(c *call, raw json.RawMessage) []event.Event {
 	var out []event.Event
+	// Before the first result, the log must have the call's final name and input.
 	if c.resultMessageID == "" {
 		out = c.writeInput()
 	}

@@ -19,6 +19,7 @@ type failedRunReader struct {
 
 // read adds what the hosts of r have written. isFirst says that r begins the chain.
 func (history *chainHistory) read(log Log, r *Run, isFirst bool) error {
+	// If the cluster has ended the run, its closing events begin at end. A retry must see what the hosts have left open.
 	end, err := hostEnd(log, r)
 	if err != nil {
 		return err
@@ -58,6 +59,7 @@ func (r failedRunReader) addStepRecord(e event.Record) {
 	}
 	// The record begins or ends a step.
 	if rec := parseRetryRecord(r.run, content, e.Offset); rec != nil {
+		// For a record that other steps may wait for, note how long this host had been in the step's scope.
 		r.times.setElapsedMs(rec, e)
 		rec.time = e.Time
 		history.addRecord(rec)
@@ -72,6 +74,7 @@ func (history *chainHistory) addRecord(rec *retryRecord) {
 		history.addResult(id)
 	}
 	if rec.kind == success {
+		// The messages that came as *_CHUNK events have no END, and now count as complete.
 		history.output.closeChunkedMessages()
 	}
 }

@@ -23,7 +23,8 @@ const (
 	runAgain                         // it runs again, or goes on
 )
 
-// classify decides what a retry does with a step. The first case that applies wins.
+// classify decides what a retry does with a step. The first case that applies wins. p.lastCall is when the function has last
+// called a step, and p.lastFinishedCall is its last call that has led to a finished step.
 func (p *scopeProgress) classify(step *stepCall) stepClass {
 	switch {
 	case step.hasFinalFailure(): // it has had its effect, and only its result could not be stored
@@ -57,6 +58,7 @@ func (p *scopeProgress) classifyHandled(step *stepCall) stepClass {
 		return failureHandled
 	}
 	switch {
+	// followedByCall: a call came directly after the step's outcome. ranInParallel: the step has overlapped with another one.
 	case p.followedByCall[step] && !p.ranInParallel[step]: // no other task can have made the next call
 		return failureHandled
 	case isToolStep(step.name): // a model has got the failure as a result

@@ -34,6 +34,7 @@ const noOuterFailure = math.MaxInt
 // position of that failure among the records.
 func (u *undoPlan) undo(s *scope, causes []*stepCall, outerFailure int) {
 	progress := progressOf(s, causes, u.note)
+	// reruns.chosen has the steps that run again or go on. The report notes, for example, which steps stay only by a guess.
 	reruns := chooseReruns(s, progress, outerFailure)
 	u.report.addScope(s, reruns, u.note)
 	for _, step := range s.calls {

@@ -71,6 +71,7 @@ func (f *toolFinder) candidateCalls(tools []part) (calls []projection.Call) {
 // appendCandidate appends the current form of a call that an earlier run saw. isResumed says that the present run resumes the
 // interrupt to which the call belongs. Otherwise the call counts only if its id does not stand for a newer call by now.
 func (f *toolFinder) appendCandidate(calls []projection.Call, old projection.Call, isResumed bool) []projection.Call {
+	// The transcript is that up to the run before the present one. There, Reused says that a later call has the same OriginalID.
 	current := projection.CallWithID(f.transcript(f.present.Follows), old.ID)
 	current.OriginalID = old.OriginalID
 	counts := isResumed || sameCall(old, current) && !current.Reused

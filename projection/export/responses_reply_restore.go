@@ -50,9 +50,11 @@ func responsesVisible(item json.RawMessage) ([]byte, []json.RawMessage) {
 	return nil, nil
 }
 
-// responsesReply returns the items of a restored group, in this order: the reply's own items, the results of its function calls,
-// the results of its built-in tools, and a user message with the attachments of results, if there are any.
+// responsesReply returns the items for one reply. g has the original reply, and its calls with their results from the transcript.
+// The order is: the reply's own items, the results of its function calls, the results of its built-in tools (original.outputs),
+// and a user message with the attachments of results, if there are any.
 func responsesReply(g messageGroup) []json.RawMessage {
+	// results has one item for each exchange, and then that user message.
 	var items, results []json.RawMessage
 	for _, e := range g.results(g.exchanges) {
 		results = append(results, responsesItems(e)...)

@@ -103,6 +103,7 @@ func (e *exporter) run(ctx context.Context) {
 			sharedAt = time.Now()
 		}
 		if err == nil {
+			// The metric for how many seconds the export is behind.
 			e.behind.Set(0)
 		}
 		if err = errors.Join(err, e.checkpoint.save()); err != nil && ctx.Err() == nil {
@@ -126,6 +127,7 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 		case len(page.Changes) == 0:
 			return nil
 		default:
+			// exportBatch also advances the checkpoint.
 			if err := e.exportBatch(ctx, from, page.Changes); err != nil {
 				return err
 			}

@@ -72,6 +72,7 @@ func (rd *ProjectionReader) readBranchCandidates(ctx context.Context, id event.R
 // queuedBefore finds the oldest run that is still queued before head. It returns that run's position in the thread, counted from
 // 1, or 0 if there is none. runs are those of one thread, in order of creation.
 func queuedBefore(runs []*state.RunRead, head event.RunID) uint64 {
+	// Turn order differs from that of creation: a retry goes before the runs that were queued behind its failed run.
 	for _, s := range inTurnOrder(runs) {
 		if s.Run.ID == head {
 			break

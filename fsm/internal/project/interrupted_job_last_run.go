@@ -80,6 +80,7 @@ func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) 
 
 // rootsOf returns the root of each run that has one.
 func rootsOf(runs []*state.RunRead) map[event.RunID]event.RunID {
+	// In turn order, a retry goes before the runs that were queued behind its failed run.
 	runs = inTurnOrder(runs)
 	rootOf := make(map[event.RunID]event.RunID, len(runs))
 	for i, s := range runs {

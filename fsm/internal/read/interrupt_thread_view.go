@@ -14,6 +14,7 @@ import (
 
 // viewInterrupts adds interrupts to the view of a thread, in the order in which they were raised. chain has the stream ids of
 // the runs whose interrupts are wanted. If it is nil, all are added.
+// v.Resumed gets the indexes of the interrupts that an open run has resumed.
 func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *event.ThreadView) error {
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {

@@ -11,6 +11,7 @@ import (
 )
 
 // The index of ended runs shows only that a run is old enough to be purged. This file checks whether anything still keeps it.
+// It adds the verdicts to p.due, and the keys of outdated entries to p.stale. After the scan, the flusher removes those keys.
 
 // entryOutcome is the result for one entry of the index.
 type entryOutcome int

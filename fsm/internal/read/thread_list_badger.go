@@ -16,6 +16,8 @@ import (
 // How the list of threads finds those with a prefix, such as "acme:", in Badger. It first reads the index by activity, because the
 // wanted threads are often among the newest. When it has skipped too many others, it looks up all threads with the prefix by their
 // ids, and sorts them. So the cost does not depend on how many other threads there are.
+//
+// errManySkipped causes that switch: the lister then sets l.byID, and reads again.
 
 // maxSkippedThreads is how many threads without the prefix a list skips.
 const maxSkippedThreads = 1000
@@ -73,7 +75,8 @@ func (l *threadLister) scanIndex(ctx context.Context, view *stored.View, onlyRoo
 	return threads, err
 }
 
-// findIDs sets the ids to look up.
+// findIDs sets the ids to look up: those that the filter names (l.among), or else those with the prefix. l.hasAllIDs is false if
+// the prefix has too many.
 func (l *threadLister) findIDs(view *stored.View, onlyRoots bool) (err error) {
 	switch {
 	case l.among != nil:

@@ -8,9 +8,13 @@ import (
 
 // The list of threads is sorted by their latest activity. For two kinds of thread, only memory has that position: those with open
 // runs, and those that have changed since the last flush. All functions here need the state's lock.
+//
+// A thread is wanted if its id matches the list's filter, and it comes after the cursor. With l.roots, the threads of child runs
+// may be left out.
 
 // threadsInMemory returns the wanted threads of both kinds, at least as many as a page can need.
 func (l *threadLister) threadsInMemory(s *state.State) (threads []listedThread, err error) {
+	// With hasAllIDs, the read of Badger has put all ids that can match into l.ids. Go through the shorter list.
 	if idsAreFewer := l.hasAllIDs && len(l.ids) < len(s.OpenRuns.ByThread); idsAreFewer {
 		threads = l.openByIDs(s)
 	} else if threads, err = l.openByActivity(s); err != nil {
@@ -21,6 +25,7 @@ func (l *threadLister) threadsInMemory(s *state.State) (threads []listedThread, 
 
 // openByActivity returns the wanted threads that have open runs, the most recently active first. It stops when it has more than a page.
 func (l *threadLister) openByActivity(s *state.State) (threads []listedThread, err error) {
+	// Recent has the threads with open runs by their activity, and RecentRoots only those that are no child's.
 	skipped, first := 0, s.OpenRuns.Recent.Front()
 	if l.roots {
 		first = s.OpenRuns.RecentRoots.Front()
@@ -36,6 +41,7 @@ func (l *threadLister) openByActivity(s *state.State) (threads []listedThread, e
 		} else if !l.matchesID(t.ID) {
 			skipped++
 		}
+		// Few threads match. The error makes the lister begin again with l.byID, which first collects the matching ids.
 		if skipped > maxSkippedThreads && !l.byID {
 			return nil, errManySkipped
 		}

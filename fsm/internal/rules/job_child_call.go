@@ -24,6 +24,7 @@ func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal,
 	if tx.state.OpenRuns.CountCalled(c.Caller) >= event.MaxOpenCalls {
 		return caller, &event.TooLarge{What: "open calls of one run", Limit: event.MaxOpenCalls}, nil
 	}
+	// checkDefer limits the number and the size of the caller's deferred children.
 	return caller, checkDefer(tx, c), nil
 }
 
@@ -37,6 +38,7 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
 	tx.reportLease(caller, withoutRenewal) // tells the leader's loop that orders the claims
+	// Note the call for [reconcileCalls].
 	callChanged(tx, child.Thread)
 	// The child of a cancelled caller is cancelled, too. From LevelEndings on, reconcileCalls does that at the end of the command.
 	if caller.CancelRequested && tx.level < event.LevelEndings {
@@ -58,6 +60,7 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	// decidingRun gives the call its result: the child, or the last run that has resumed or retried it. It can be nil.
 	decidingRun, ended, err := state.FindCall(tx.state, r.Thread)
 	if !ended {
+		// The call goes on, but can have lost its last open run or pending interrupt. That is checked later.
 		checkAbandonedLater(tx, r.Thread)
 		return err
 	}

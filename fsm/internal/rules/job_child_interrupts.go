@@ -127,6 +127,7 @@ func markOlderInterrupted(tx *transaction) error {
 	}
 	slices.Sort(threads)
 	for _, thread := range threads {
+		// This only notes the thread. [reconcileCalls] marks its children at the end of the command.
 		callChanged(tx, thread)
 	}
 	return nil

@@ -49,6 +49,7 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *event.Dispatch) error 
 	if err != nil {
 		return err
 	}
+	// Await.Retry says that r already had its turn, but then had to wait for a retry of the failed run before it.
 	newestSeen := r.Dispatch.NewestAsker // from newestInterruptedRun
 	if r.Dispatch.Await.Retry {          // this is r's second turn, and the first has dismissed the older interrupts
 		newestSeen = r.SID

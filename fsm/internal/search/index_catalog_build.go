@@ -36,6 +36,7 @@ func (r *rebuild) build(ctx context.Context, after, last event.SID) (*indexSlot,
 	if err != nil {
 		return nil, err
 	}
+	// pace.step rests when the work has used its share of the CPU.
 	b := index.NewBuilder(func() error { return r.pace.step(ctx) })
 	taken, unread := 0, 0
 	for ; taken < len(runs) && b.Size() < fullCatalogBytes; taken++ {
@@ -45,6 +46,7 @@ func (r *rebuild) build(ctx context.Context, after, last event.SID) (*indexSlot,
 			return nil, err
 		}
 	}
+	// r.full tells the indexer that the range has further runs.
 	r.full = more || taken < len(runs)
 	// The range at the end of the index must stay without a catalog, because new runs arrive there.
 	wouldCoverEnd := last == index.End && b.Len()+unread > 0
@@ -91,9 +93,11 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 	}
 	run := r.found(read.ListedRun{Run: head})
 	if run.cat != nil { // the old catalog has a valid row
+		// The words of the runs in r.stripped are dropped, to save space.
 		withWords := !r.stripped[run.sid]
 		return b.Copy(run.cat.Catalog, run.row, withWords)
 	}
+	// r.newRows says which sources this rebuild may use for a run without a row.
 	if r.newRows == noNewRows {
 		return errSkipped
 	}

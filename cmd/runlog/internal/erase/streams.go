@@ -79,9 +79,11 @@ func (j *Job) reportStreams(ctx context.Context, results map[event.StreamName]er
 	for _, name := range l.forked {
 		report.addNotReached("a fork keeps the messages of stream %s: delete the fork", name)
 	}
+	// Namesakes are chats whose ids have the prefix, but whose store can be another tenant's.
 	for _, tenant := range slices.Sorted(maps.Keys(l.namesakes)) {
 		j.reportNamesakes(ctx, tenant, l.namesakes[tenant], report)
 	}
+	// Only the names of these streams have the prefix, and --streams was not given.
 	report.KeptStreams = l.nameOnly
 	if len(l.nameOnly) > 0 {
 		report.warn("Plain streams stay unless you add --streams: %s.", listOf(l.nameOnly))
