@@ -36,6 +36,7 @@ func (s *session) packEndedRuns(ctx context.Context) {
 			// With the time 0, only full packs are written.
 			err = s.packUntil(ctx, 0)
 		}
+		// The last result of each job is kept. Only a change between success and failure is logged.
 		s.problems.record(ctx, jobPacks, err)
 		if again := retry.After(err); err != nil {
 			due = again
@@ -67,8 +68,9 @@ func (s *session) packUntil(ctx context.Context, end event.Time) error {
 	}
 }
 
-// packFirst writes one pack with the first of the waiting runs.
+// packFirst writes one pack with as many of the waiting runs as fit, the oldest first. The caller holds the lock s.writing.
 func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
+	// This node must still be the leader, and the folder in the bucket must still be its own.
 	if err := s.mayWrite(ctx); err != nil {
 		return err
 	}
@@ -99,8 +101,8 @@ func (s *session) packFirst(ctx context.Context, runs []fsm.ArchiveRun) error {
 	return s.publish(ctx, d, nil)
 }
 
-// withPackIfSmall returns the context for reading all runs of a pack. The pack of a very large run is read block by block.
-// All others need one request.
+// withPackIfSmall returns the context for reading all runs of a pack, as is needed to index or rewrite it, or to write its
+// tables. The pack of a very large run is read block by block. All others are downloaded with one request.
 func (s *session) withPackIfSmall(ctx context.Context, pack *fsm.Pack) context.Context {
 	if pack.Size > 2*packBytes {
 		return ctx

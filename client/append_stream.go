@@ -207,6 +207,7 @@ func (st *appendStream) probe(responses *bufio.Reader, singleLatency func() time
 func (st *appendStream) ping() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	// An empty line counts, too, so that the id of each append stays the number of its line.
 	st.last++
 	st.out = append(st.out, '\n')
 	st.filled.Signal()

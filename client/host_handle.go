@@ -118,9 +118,9 @@ func (c *Client) Takeover(ctx context.Context, id event.RunID, t Takeover) (*Han
 	return c.newHandle(ctx, run, requestedAt, requestedAt).withSkips(skippedMs), nil
 }
 
-// newHandle makes the handle of a lease. requestedAt is when the request for the lease was sent, so the lease cannot be older.
-// acquired is the estimated start of the lease, from which the first renewal is timed. It is later if a claim has waited for a
-// run.
+// newHandle makes the handle of a lease, and starts its renewals. acquired is the estimated start of the lease, from which the
+// first renewal is timed. requestedAt is when the request for the lease was sent, so the lease cannot be older. acquired is
+// later than that if a claim has waited for a run.
 func (c *Client) newHandle(ctx context.Context, run event.Run, acquired, requestedAt time.Time) *Handle {
 	h := &Handle{c: c, run: run, writeToken: make(chan struct{}, 1)}
 	h.writeToken <- struct{}{}
@@ -130,6 +130,7 @@ func (c *Client) newHandle(ctx context.Context, run event.Run, acquired, request
 	h.producer = event.Producer{ID: event.ProducerID(run.Lease.Holder), Epoch: uint64(run.Epoch)}
 	h.ctx, h.cancel = context.WithCancelCause(ctx)
 	h.cancelIfRequested(run.CancelRequested)
+	// join also sets h.renewer and h.unwatch.
 	c.renewers.join(ctx, h, acquired)
 	return h
 }
@@ -161,6 +162,7 @@ func (h *Handle) Epoch() event.Epoch { return h.run.Epoch }
 //   - [ErrCancelRequested], when somebody has requested the end of the run, or its time is over;
 //   - a *[event.Fenced], when another host has taken the run over;
 //   - a *[event.RunEnded], when the cluster has ended the run;
+//   - [event.ErrRunDeleted], when the run was deleted;
 //   - [ErrReleased], when this host has released the run;
 //   - context.Canceled, when this host has ended the run or closed the handle.
 //

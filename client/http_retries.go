@@ -37,6 +37,7 @@ func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*respon
 	defer cancel()
 	history := attemptHistory{firstServer: s.current.Load(), serverMayWait: r.remainingWait() > 0}
 	for n := 0; ; n++ {
+		// The attempts go round the servers, beginning with the current one.
 		server := s.next(history.firstServer, n)
 		// The first attempt of an append can use an open append stream. If that has sent nothing, both results are nil.
 		resp, failed := s.tryFirstAttempt(ctx, n, r, time.Until(until))
@@ -96,7 +97,7 @@ func (h *attemptHistory) recordFailure(s *servers, failed *failure, bodySize int
 	h.maybeApplied = h.proxyStreak.maybeApplied
 }
 
-// recordCause records a failure that is not final.
+// recordCause records a failure that is not final. It is "ambiguous" if its request may have been carried out.
 func (h *attemptHistory) recordCause(failed *failure, r *call) {
 	h.maybeApplied = h.maybeApplied || failed.ambiguous
 	// A long poll keeps the error "unavailable" of a live node. By that error, Client.Result knows to poll again.

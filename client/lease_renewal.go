@@ -50,8 +50,8 @@ type renewers struct {
 	cancelsRejected atomic.Pointer[time.Time] // when a node last rejected a request for cancels
 }
 
-// join starts to renew h's lease, which was requested at requestedAt. It ends when ctx is done or the handle
-// leaves.
+// join starts to renew h's lease. requestedAt is the estimated start of the lease, from which the first renewal is timed. The
+// renewals end when ctx is done or the handle leaves.
 func (rs *renewers) join(ctx context.Context, h *Handle, requestedAt time.Time) {
 	holder := h.run.Lease.Holder
 	rs.mu.Lock()
@@ -77,7 +77,8 @@ func (rs *renewers) join(ctx context.Context, h *Handle, requestedAt time.Time) 
 	r.wakeUp()
 }
 
-// among returns those of the given leases for which this client has a handle.
+// among returns those of the given leases for which this client has a handle. A claim uses it, so that it does not take over
+// the client's own expired leases.
 func (rs *renewers) among(leases []Held) (own []Held) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

@@ -20,6 +20,8 @@ import (
 // Thread is the state of a thread at one moment: its messages, its runs and its open interrupts. An unknown
 // thread is returned as an empty one.
 //
+// A skipped run is a queued one that has ended before its turn, for example by a cancel.
+//
 // Invariant: [Client.ThreadTail] from Cursor returns exactly the events that are not yet included in Thread.
 type Thread struct {
 	ThreadID        event.ThreadID

@@ -21,6 +21,9 @@ const (
 // validator checks an event against the schemas in agui_schema.go, which describe what the published AG-UI client accepts.
 // It records the first validation error (the "flaw"). It also collects edits that make the event readable without changing
 // its meaning, such as the removal of an optional field that is null.
+//
+// A "field" is what an object has, and an [attribute] is what its schema says about one field. agui_header.go checks the top
+// level of an event. It fills headerValues, and compares entries with the limit.
 type validator struct {
 	raw          []byte // valid JSON
 	flaw         string
@@ -254,6 +257,7 @@ func (s *validator) list(a *attribute, v byteRange) int {
 				s.reportFlaw("is not a string")
 			}
 		default: // the content of a message, or the output of a tool
+			// part also adds edits that wrap an element which is no AG-UI part, such as a string, into one.
 			s.part(a, e)
 		}
 		s.prependPath(wasValid, "", n)

@@ -240,6 +240,9 @@ func (w *wireDecoder) createRun() CreateRun {
 	return c
 }
 
+// The decoders of the kinds from CreateWaitingRun on are in the files of their features. command_kinds.go has the decoder of
+// each kind.
+
 func decodeCreateRun(w *wireDecoder) Command { return w.createRun() }
 
 func decodeCreateRetainedRun(w *wireDecoder) Command {

@@ -39,8 +39,8 @@ type Machine struct {
 	watches             state.Watches
 	entries             entryDecoder
 	flusher             flusher
-	projections         project.Cache // under the state's lock
-	hashes              *hashHistory  // under the state's lock
+	projections         project.Cache // computed transcripts; under the state's lock
+	hashes              *hashHistory  // recent state hashes, which nodes compare; under the state's lock
 	index               *search.Index
 	indexer             *search.Indexer
 	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
@@ -104,6 +104,7 @@ func newMachine(cfg Config) *Machine {
 func (m *Machine) useStore(st *stored.Store, res *stored.Resident) {
 	m.state.Adopt(st, res, m.cfg.TailCacheBytes)
 	m.flusher.ended.Whole.Store(false) // it is not yet known whether st's index of ended runs is complete
+	// Any run can differ in st, so the search index must be compared with the state again.
 	m.index.TouchAll()
 	m.projections.Reset()
 	m.hashes = new(hashHistory)
@@ -124,11 +125,13 @@ func (m *Machine) Close() error {
 		return nil
 	}
 	m.state.StopLocked(state.ErrClosed)
+	// End the waits of WaitApplied and Flush, and wake all readers.
 	m.applied.fail()
 	m.flushes.fail()
 	m.watches.WakeAll()
 	st := m.state.Store
 	m.state.Store = nil
+	// Latest is the view of Badger that all reads share. It ends when its last reader is done.
 	m.state.Latest.Retire()
 	if !st.Compacted(closeTimeout) {
 		// The process then ends as if it were killed. All data is on disk, and the next start continues from there.

@@ -29,7 +29,7 @@ type Host struct {
 	handler      http.Handler
 	activeRuns   activeRuns
 	runningTurns atomic.Int64  // number of running turns
-	unstuckTurns atomic.Int64  // running turns, except those whose agent ignores a stop
+	unstuckTurns atomic.Int64  // running turns, except those whose agent ignores a stop. Such an agent is killed only at 0
 	stopping     atomic.Bool   // true: nothing new begins
 	cycle        atomic.Uint64 // the last new run's epoch / [event.EpochsPerCycle]; used to guess the next run's first epoch
 
@@ -121,6 +121,7 @@ func (h *Host) Notified(method string, params json.RawMessage) {
 	if json.Unmarshal(params, &p) != nil {
 		return
 	}
+	// If the agent may just be creating the session, forUpdate keeps the update for later, and returns nil.
 	s := h.sessions.forUpdate(p.SessionID, p.Update)
 	if s == nil || p.Update == nil {
 		return

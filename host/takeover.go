@@ -38,6 +38,7 @@ func (h *Host) takeOver(id event.RunID) {
 
 // mayTakeOver reads a run, and reports whether it needs a host and this host may work on it.
 func mayTakeOver(h *Host, id event.RunID) bool {
+	// viewNow makes the read linearizable.
 	run, err := h.cfg.Client.Run(h.ctx, id, viewNow)
 	// An error of the read is handled below, after these two checks.
 	if run.Agent != "" {
@@ -76,7 +77,8 @@ var errOtherClientsRun = errors.New("another client has created the run; --accep
 // errRetry ends the retry of a run. An agent that speaks ACP has no steps, so the same prompt would repeat its effects.
 var errRetry = errors.New("this agent cannot continue a failed run; send it a new message")
 
-// mayExecute returns nil if the agent may work on a run. Without AcceptRuns, a host must have created the run.
+// mayExecute returns nil if the agent may work on a run. Without AcceptRuns, a host must have created the run. A session is a
+// conversation with the agent, stored as one thread.
 func (h *Host) mayExecute(run event.Run) error {
 	threadSession := h.sessions.getOrCreate(run.ThreadID)
 	// Load the stored record of the thread's ACP session. fromHost checks the run's signature with the session's key.
@@ -93,6 +95,7 @@ func (h *Host) mayExecute(run event.Run) error {
 // resume works on a run that existed before this host acquired it. It either continues the run, or ends it.
 func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 	run := handle.Run()
+	// The run's first events have its input, and show whether the agent of an earlier host has got it.
 	runProgress, err := progressOf(h.ctx, h.cfg.Client, run)
 	held := h.newHeldRun(entry, handle, runProgress.input)
 	h.activeRuns.setAcquired(entry, held)

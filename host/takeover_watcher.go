@@ -76,6 +76,7 @@ func (w runWatcher) handleChange(c event.Change) {
 }
 
 func (w runWatcher) onCancelRequested(run event.RunID, localTurn *turn) {
+	// If this host works on the run, or is about to acquire it, pass the cancel on to that work.
 	w.activeRuns.stop(run)
 	if localTurn == nil {
 		return

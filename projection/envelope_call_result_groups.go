@@ -19,12 +19,12 @@ import (
 // if the provider has added a signature to it (field encrypted, or the metadata), and needs both back unchanged.
 //
 // Messages keep their strings as JSON: ids with their quotes, and texts and arguments as a "body", without the quotes. quote and
-// bodyOf encode a Go string in these two forms. quoted puts quotes around a body, and decoded returns the Go string.
+// bodyOf encode a Go string in these two forms. withQuotes puts quotes around a body, and decoded returns the Go string.
 
 // messageGroup is one message, followed by exactly one result for each of its tool calls. Signed reasoning can precede a reply.
 //
-// The messages are copies, without the data that only the original run can use. The exception is the metadata of reasoning, tool
-// calls and results, which they share with the transcript.
+// The messages are copies, without the data that only the original run can use. Reasoning, tool calls and results keep their
+// metadata, which is not copied but shared with the transcript.
 type messageGroup struct {
 	messages     []*message
 	messageCount int // how many of the transcript's messages it represents

@@ -117,6 +117,7 @@ func (p Packing) Envelope(transcript Fold) (Rehydration, error) {
 	}
 	msgs := transcript.(*transcriptFold).history()
 	groups := groupsOf(msgs)
+	// fit chooses the groups that have room within MaxChars, and can shorten their texts.
 	kept, r := p.pack(msgs, groups, p.fit(w, groups))
 	w.write(&r, kept, len(kept) < len(groups), export.Options{ChatFilesOnly: p.OlderRun})
 	return r, nil
@@ -147,7 +148,8 @@ func withoutReasoning(groups []messageGroup) []messageGroup {
 	return groups
 }
 
-// envelopeWriter writes one format.
+// envelopeWriter writes one format. In write, shortened says that groups were left out. Only the formats of providers use it,
+// to add a note about that.
 type envelopeWriter interface {
 	chars(g messageGroup) int // the size of the group, with separators
 	write(r *Rehydration, groups []messageGroup, shortened bool, o export.Options)

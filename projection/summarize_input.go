@@ -14,6 +14,9 @@ import (
 // In a long chat, a model writes a summary of the older messages. These messages can themselves be too long for that model. So
 // this file shortens their texts in stages, until they fit: first tool results, then tool arguments, then all other texts. A text
 // is shortened by removing its middle.
+//
+// A message keeps its strings as JSON, and its text and arguments as a "body", without the quotes. quote and bodyOf encode a Go
+// string in these two forms. withQuotes puts quotes around a body, and decoded returns the Go string.
 
 // summaryInput has the messages that a summary covers, prepared for shortening.
 type summaryInput []inputMessage
@@ -214,6 +217,7 @@ func outcomeText(result *message) string {
 	if result == nil {
 		return "[no result]"
 	}
+	// failureMarks are the flags in a result's metadata that say that the tool has not succeeded, such as "denied".
 	for _, mark := range failureMarks {
 		if result.meta.isTrue(mark) {
 			return "[" + mark + "] " + result.plainText()

@@ -14,7 +14,8 @@ import (
 // follows the texts of the step's finished inner steps, which were not withdrawn.
 //
 // Agents can use an id twice, so all ids here are the unique ones that [uniqueIDs] has assigned. A snapshot is a
-// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by keyOf.
+// MESSAGES_SNAPSHOT event. The key of a message or call is made from its id by keyOf. The field bytes of each fold is its
+// estimated size, which every removal must lower.
 
 // withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
 func (f *eventFields) withdraws() bool {
@@ -72,6 +73,7 @@ func (t *transcriptFold) withdrawText(key string) {
 
 // withdrawCall removes a call and its results. It also removes the call's message if nothing else is in it.
 func (t *transcriptFold) withdrawCall(key string) {
+	// streaming has the calls whose arguments are still being sent.
 	delete(t.streaming, key)
 	ref, ok := t.conv.calls[key]
 	if !ok {
@@ -106,6 +108,7 @@ func (t *toolsFold) withdraw(key string) {
 		return
 	}
 	delete(t.byID, key)
+	// list has all calls, and started those of the current run.
 	t.list, t.started = deleteLast(t.list, c), deleteLast(t.started, c)
 	t.bytes -= c.size()
 }
@@ -120,8 +123,9 @@ func deleteLast[T comparable](list []T, v T) []T {
 	return list
 }
 
-// interruptsCompletedCall reports whether an event marks a tool call as interrupted, although a snapshot already has the call's real result.
-// The cluster writes such an event when it ends a run, because its rules read no snapshots. The ids in f must be unique already.
+// interruptsCompletedCall reports whether an event marks a tool call as interrupted, although the newest snapshot already has
+// the call's real result (turn.completed). The cluster writes such an event when it ends a run, because its rules read no
+// snapshots. The ids in f must be unique already.
 func (n *uniqueIDs) interruptsCompletedCall(f *eventFields) bool {
 	if f.typ != event.TypeToolCallResult || len(n.turn.completed) == 0 {
 		return false

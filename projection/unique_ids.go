@@ -31,6 +31,9 @@ import (
 //
 // An id that uniqueIDs created can come back in an event, because hosts and clients read it from transcripts. It then
 // refers to the same message or call as in the transcript.
+//
+// This file has the state, and the methods that find or add ids. The other files unique_ids_*.go call them for each type of
+// event, and rewrite the event. transcript_withdrawal.go fills the map withdrawn.
 type uniqueIDs struct {
 	run      uint64            // the current run's number in its thread, from 1
 	ended    bool              // it has processed the run's terminal event, so a RUN_STARTED begins the next run
@@ -105,7 +108,7 @@ func (n *uniqueIDs) beginRun(run uint64) {
 	n.withResult = nil
 }
 
-// nextRun starts the run after the current one, if the current one has begun.
+// nextRun starts the run after the current one, if the current one has begun: an id was used, or a terminal event was seen.
 func (n *uniqueIDs) nextRun() {
 	if len(n.used) > 0 || n.ended {
 		n.beginRun(n.run + 1)
@@ -121,9 +124,8 @@ func hashID(space idSpace, id string) uint64 {
 	return h
 }
 
-// hashOfInput returns a second key in [uniqueIDs.used] for a message that came in a run's input. For example, the input of run 5
-// brings m1. The normal key of m1 then has the value 4, because an input counts as older than its run. This key has the value 5,
-// which [uniqueIDs.runOf] needs.
+// hashOfInput returns a second key in [uniqueIDs.used] for a message that came in a run's input. An input counts as older than
+// its run, so the normal key has the number of the run before. This key has the number of the run itself, for [uniqueIDs.runOf].
 func hashOfInput(id string) uint64 { return hashID(messageIDs, id) + 1 }
 
 // runOf returns the number of the run that has brought the message with a unique id.
@@ -181,8 +183,9 @@ func withoutSuffix(id string) string {
 	return id
 }
 
-// recordAsOlder records an id as used before the current run, unless it is already known. In run 1, "before" is the
-// number 0. Such an id counts as used, but a later call can replace its number.
+// recordAsOlder records an id as used by the run before the current one, unless it is already known. It is for ids that the
+// current run has not created, such as those of its input. In run 1 it stores the number 0. The id then counts as used, but
+// recording it again in a later run overwrites the 0.
 func (n *uniqueIDs) recordAsOlder(space idSpace, id string) {
 	if h := hashID(space, id); n.used[h] == 0 {
 		put(&n.used, h, n.run-1)

@@ -59,8 +59,8 @@ func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (P
 	return cs.request(ctx, c, wait)
 }
 
-// Take is [Claims.Pick], but the leader can also acquire runs that are created while the claim waits. It checks the
-// [Permit] in ctx first. After ErrOutcomeUnknown, a retry of the claim gets the runs if there are any.
+// Take is [Claims.Pick], but the leader can also acquire runs that are created while the claim waits. It first asks the [Permit]
+// in ctx whether the caller may still write. After ErrOutcomeUnknown, a retry of the claim gets the runs if there are any.
 func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	state := cs.assigner.state
 	// Only a claim that waits and has room for runs can get new runs, and only if all members know the command for that.
@@ -88,6 +88,7 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 		}
 		maybeAcquired = maybeAcquired || errors.Is(err, ErrOutcomeUnknown)
 		giveUp = giveUp.Add(time.Since(began)) // the time at a leader does not count as time without one
+		// pause waits for a short time, or until the leadership changes.
 		switch stopErr := l.leadership.pause(ctx, changed); {
 		case stopErr != nil:
 			// The node closes, or ctx has ended.

@@ -302,6 +302,7 @@ func (m *membership) identifyNode(ctx context.Context, spec NodeSpec) (remote Gr
 		m.forget(addr) // an earlier call, such as the check of the archive, may have left a connection to the wrong node
 		return remote, unreachable("the node at %s is %s, not %s", addr, remote.NodeID, spec.ID)
 	}
+	// ErrStranger means that a node id is known with another data directory.
 	switch err := m.peerIdentity.checkResponse(&remote); {
 	case errors.Is(err, ErrStranger):
 		return remote, rejectChange("node %s: %v", spec.ID, ErrStranger)

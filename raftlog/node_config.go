@@ -44,7 +44,8 @@ type Config struct {
 	// HTTPAddr is the host:port that other nodes get for this node's HTTP API.
 	HTTPAddr string
 	// Bootstrap lists all members of a new cluster, with this node. It must be the same on each of them. It adds no
-	// members to a cluster that exists. See also [RivalError].
+	// members to a cluster that exists. A single node takes no writes if nodes of this list belong to another cluster: see
+	// [RivalError].
 	Bootstrap []Member
 	// LogStore is [logstore.WAL] (default) or [logstore.Bolt]. It never changes for Dir.
 	LogStore string

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file has the queue in which proposals wait for the next group commit, and the admission that limits them.
+// This file has the queue in which proposals wait for the next group commit, and the admission that limits them. The
+// [committer] takes one group after the other, and appends it to the log or forwards it to the leader.
 
 // outcome is the result of one command of a group. If err is nil, result is what the state machine has returned.
 // Otherwise err is errNotAppended, ErrOverloaded, ErrNoSpace, ErrUpgrading, a RivalError or ErrOutcomeUnknown, possibly wrapped.

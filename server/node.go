@@ -54,6 +54,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
+	// openRepaired calls open, and calls it again if that has found damage which other nodes can repair.
 	return openRepaired(ctx, &cfg)
 }
 
@@ -169,6 +170,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
 	api.Logger, api.Registry, api.Access = c.log, registry, c.access
+	// Skips turns on the test clock, with which tests move the node's time.
 	if c.Skips {
 		api.Skips = testClock{raftlog.NewSkipper(n.raft), n.state}
 	}
@@ -227,6 +229,7 @@ func (n *Node) listen(h http.Handler) (err error) {
 	}
 	n.broken = make(chan error, len(n.ports))
 	for _, p := range n.ports {
+		// Guard limits the number of connections, so that clients cannot use up the file descriptors.
 		guarded := openfiles.Guard(p.listener, p.Server, openfiles.Own(), c.log)
 		n.serving.Go(func() { n.broken <- p.Serve(guarded) })
 	}

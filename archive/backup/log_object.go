@@ -46,7 +46,7 @@ const (
 	headerSumAt = 49
 )
 
-// The values of the field "secure".
+// The values of the field "secure", which says whether every request to the node needed a credential.
 const (
 	secureUnknown = 0
 	secureNo      = 1

@@ -13,8 +13,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file has the [Reader]. It detects the form of the input, decodes one event after another, and keeps track of line
-// numbers for its errors.
+// This file has the [Reader]. It detects the form of the input (JSON objects, arrays of them, or server-sent events), decodes
+// one event after another, and keeps track of line numbers for its errors.
 
 // Entry is an event with its position in the file.
 type Entry struct {
@@ -199,8 +199,8 @@ type lineCounter struct {
 	eventStart int64 // value of read when the current event began, or later
 	line       int   // of the last offset passed to at
 	counted    int64 // that offset
-	// breaks has one bit for each byte, which is set for a line break that was not counted yet. Its first word begins at
-	// counted&^63, which is counted rounded down to a multiple of 64. With counted 70, bit 3 of word 1 is offset 131.
+	// breaks has one bit for each byte, which is set for a line break that was not counted yet. Its first bit stands for the
+	// offset counted&^63, which is counted rounded down to a multiple of 64.
 	breaks []uint64
 }
 

@@ -85,6 +85,7 @@ func repeat(ctx context.Context, attempt func() (done bool, err error)) error {
 // open view can read, and Badger does not tell which views are open. So outliveViews replaces a value of its own, and
 // merges until that value is gone.
 func outliveViews(ctx context.Context, db *DB) error {
+	// db.filler is a key prefix that no real data uses.
 	probe := append(slices.Clone(db.filler), "probe"...)
 	if err := db.Put(probe, nil); err != nil {
 		return err
@@ -120,7 +121,7 @@ func rewriteTables(ctx context.Context, db *DB) error {
 	if err != nil {
 		return err
 	}
-	// Only the first attempt also makes Badger start a new file of the value log.
+	// db.fill makes Badger start a new file of the value log and a new memtable. Only the first attempt needs the new file.
 	fill := db.fill
 	return repeat(ctx, func() (bool, error) {
 		if err := touchTables(db, old); err != nil {

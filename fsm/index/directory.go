@@ -41,7 +41,7 @@ type Slot[Notes any] struct {
 func (s *Slot[Notes]) Size() int64 { return s.size }
 
 // Changes returns how often [Directory.Touch] has reached the slot, plus 1. So it is never 0, which an owner can use for "not
-// checked yet".
+// checked yet". While the number stays the same, the owner need not compare the catalog with the runs again.
 func (s *Slot[Notes]) Changes() uint64 { return s.changes.Load() + 1 }
 
 // Directory has the catalogs of a node as files. Its slots cover all stream ids. It can be called from any goroutine, but

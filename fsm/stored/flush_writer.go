@@ -68,7 +68,7 @@ type target interface {
 	Delete(key []byte) error
 }
 
-// Writer writes keys and their values with checksums. It keeps the first error.
+// Writer writes keys and their values with checksums. It keeps the first error. Packer compresses the records of logs.
 type Writer struct {
 	To     target
 	Packer *packer
@@ -177,7 +177,7 @@ func (w *Writer) deletedRuns(o *Overlay) {
 		if d.ended != nil {
 			w.del(d.ended)
 		}
-		// Forks still read the run's records, so for now the sweep removes only the checkpoints of its thread.
+		// Forks still read the run's records, so the sweep removes only the checkpoints (stored projections) of its thread.
 		if d.kept {
 			w.Put(LogKey(KeyDoomedFolds, s), hash[:])
 		} else {
@@ -200,6 +200,7 @@ func (w *Writer) streams(o *Overlay) {
 			w.Put(LogKey(KeyExpiring, sid), nil)
 		}
 	}
+	// sources has the number of forks that read each log.
 	for sid, forks := range o.sources {
 		w.Put(LogKey(KeySource, sid), binary.AppendUvarint(nil, forks))
 	}
@@ -251,7 +252,8 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 	}
 }
 
-// chunk writes the new records of a log as segments, which are values with consecutive records.
+// chunk writes the new records of a log as segments, which are values with consecutive records. frames has those of its events
+// that have arrived compressed.
 func (w *Writer) chunk(s StreamID, c *Chunk, frames [][]byte) {
 	err := c.segments(w.Packer, frames, func(first event.Offset, value []byte) error {
 		w.Put(offsetKey(KeySegment, s, first), value)

@@ -280,7 +280,7 @@ func (api *API) delete(c *gin.Context, s stream) error {
 	return nil
 }
 
-// head is HEAD.
+// head is HEAD. It has no route of its own: get calls it.
 func (api *API) head(c *gin.Context, s stream) error {
 	ctx := c.Request.Context()
 	if err := api.replica.Freshen(ctx); err != nil {

@@ -181,6 +181,7 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 	if err != nil {
 		return err
 	}
+	// Wait until this node has applied the command. showSubscription reads the signing keys, which it may have just set.
 	if err := api.replica.Reach(c.Request.Context(), res.Index); err != nil {
 		return err
 	}

@@ -54,6 +54,7 @@ func (api *API) connectThread(c *gin.Context) error {
 		return response.Invalid("body", "threadId", "is not the thread of the path")
 	}
 	ctx := c.Request.Context()
+	// Wait until this node's state is as fresh as the request demands, and has the writes that went through this node.
 	if err := api.State.Settle(ctx, "", freshness); err != nil {
 		return err
 	}
@@ -100,7 +101,8 @@ func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadI
 	return f.Send(frames)
 }
 
-// pendingInterrupts returns the JSON of the interrupts that still wait for a decision.
+// pendingInterrupts returns the JSON of the interrupts that still wait for a decision. The end of the last run shows them to a
+// client that connects.
 func pendingInterrupts(interrupts []event.Interrupt) []json.RawMessage {
 	var pending []json.RawMessage
 	for _, i := range interrupts {

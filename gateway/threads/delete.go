@@ -38,6 +38,7 @@ func (api *API) deleteThread(c *gin.Context) error {
 	if r.q.Err != nil {
 		return r.q.Err
 	}
+	// The audit log records this request, also if it succeeds.
 	access.Audited(c, string(r.id))
 	if d.cancel || d.children {
 		err = d.run(c)
@@ -211,6 +212,7 @@ func (d deletion) deleteThreads(c *gin.Context, tree *threadTree) error {
 		return err
 	})
 	if err == nil {
+		// Unlike Submit, Write adds a token to the response, with which the client sees the deletion on any node.
 		_, err = d.api.Log.Write(c, event.DeleteThread{Thread: d.root})
 	}
 	return err

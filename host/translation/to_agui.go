@@ -17,6 +17,9 @@ const maxKnownCalls = 1000
 //
 // ACP clients must later get the same updates again ([Reader]). So an event carries the original update in its field rawEvent,
 // unless the update can be rebuilt from the event.
+//
+// Other files fill and read some of the fields. lastInterrupt is the newest permission request, against which its decision is
+// read. cut lets a restarted agent be told which of its calls may have had an effect.
 type Scribe struct {
 	run           event.RunID
 	epoch         event.Epoch

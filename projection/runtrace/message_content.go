@@ -121,6 +121,7 @@ func (t *spanTexts) readInput(input []byte) {
 	}
 }
 
+// recordCall adds a tool call to the output of the current step. maxSpans, the limit for spans, also limits this list.
 func (t *spanTexts) recordCall(c *call) {
 	if t != nil && len(t.output) < maxSpans {
 		t.output = append(t.output, part{Type: "tool_call", ID: c.id, Name: c.name, Arguments: cut(c.arguments.String(), maxTextBytes)})
@@ -170,7 +171,8 @@ func (t *spanTexts) setErrorMessage(s *Span, text string) {
 	}
 }
 
-// instructionsIn returns a model's instructions from a step record. Only the first record with a digest has the text.
+// instructionsIn returns a model's instructions from a step record. Records name instructions by a digest. Only the first record
+// with a digest has the text, so the text is kept for the later ones.
 func (t *spanTexts) instructionsIn(content []byte) string {
 	if t == nil {
 		return ""

@@ -29,11 +29,11 @@ type ThreadSnapshot struct {
 	positions  map[event.Ordinal]stored.Placed
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	open       []*stored.OpenRun // in order of creation
-	queued     []stored.StreamID // those of them that wait for the thread
+	queued     []stored.StreamID // those of them that wait for the thread; thread.go lists them separately
 	timeOfDay  event.Time        // the time of the snapshot, which decides whether an interrupt has expired
 	flushed    uint64            // the index of the last entry that the view has
 	archive    state.ArchiveAccess
-	wanted     *wantedEvents // events that are read after the view is closed
+	wanted     *wantedEvents // events that are read after the view is closed; a caller of want sets it first
 	*stored.View
 }
 
@@ -41,6 +41,7 @@ type ThreadSnapshot struct {
 func NewThreadSnapshot(s *state.State, id event.ThreadID) (*ThreadSnapshot, error) {
 	t := &ThreadSnapshot{state: s, id: id, fp: stored.FingerprintOf(id), runs: make(map[stored.StreamID]*stored.Run), chunks: make(map[stored.StreamID]state.MemoryChunks),
 		positions: make(map[event.Ordinal]stored.Placed), interrupts: make(map[stored.Fingerprint]*stored.Interrupt)}
+	// Lookup holds the state's shared lock. It calls the function again if FindThread needs data from the disk.
 	err := s.Lookup(func() (err error) {
 		if t.head, err = s.FindThread(id); err != nil {
 			return err

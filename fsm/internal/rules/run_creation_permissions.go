@@ -14,9 +14,11 @@ import (
 // on the thread. A browser's credential, for example, usually has not.
 //
 // A child is a run that another run, its caller, has created. Its thread has the child's id. The "call" is the caller's wait for
-// the child's result, and a later run in that thread can continue it. A deferred child waits until its caller has ended.
+// the child's result. If the child ends with an interrupt, a later run in its thread continues the call, and gives the caller
+// the result. A deferred child (DeferOn is set) waits until its caller has ended.
 //
-// The option c.Interrupt cancels the older runs of a thread, and has nothing to do with the interrupts that wait for a decision.
+// c.Interrupt is the option onBusy: "interrupt", which cancels the older runs of a thread. It has nothing to do with the
+// interrupts that wait for a decision.
 
 // checkCreator refuses a new run with which its creator would decide what only a host may decide. retried is the failed run that
 // the new one continues, or nil if the new run is no retry.
@@ -75,6 +77,7 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 		if interrupt == nil {
 			return nil, nil // checkDecisions refuses it
 		}
+		// AskedBy is the run that has raised the interrupt.
 		interrupted, err := tx.state.RunOf(interrupt.AskedBy)
 		if err != nil {
 			return nil, err
@@ -100,10 +103,15 @@ func checkDecisionSender(tx *transaction, c *event.CreateRun, decisions []event.
 	return checkMessageToChild(tx, c, agent) // another run in a child's thread can have raised the interrupt
 }
 
-// checkMessageToChild checks a new run of a credential without write, if the run is in the thread of a child. Such a run can
-// later continue the call, and so give the caller its result. For example, it is queued behind the child, and gets its turn when
-// the child raises an interrupt. So it must have the child's agent, and no timeout of its own. It also must not cancel a deferred
-// child, which only writers may stop. agent is the one that the run has chosen or inherits, or "".
+// checkMessageToChild checks a new run of a credential without write, if the run is in the thread of a child. agent is the one
+// that the run has chosen or inherits, or "".
+//
+// Such a run can later give the caller its result: for example, it is queued behind the child, and gets its turn when the child
+// raises an interrupt. So it must not change what the caller has chosen. It may not:
+//
+//   - cancel a deferred child;
+//   - have a timeout of its own;
+//   - name another agent than the child's.
 func checkMessageToChild(tx *transaction, c *event.CreateRun, agent event.AgentName) (event.Refusal, error) {
 	if !c.Interrupt && agent == "" && c.TimeoutMs == 0 {
 		return nil, nil

@@ -61,7 +61,7 @@ func (l *layers) Cut() {
 // names comes from [layers.WrittenNames]. The caller must hold the lock exclusively.
 func (l *layers) Drop(names stored.NameIndex) {
 	o := l.Frozen
-	// o.Written is the view that the flusher has opened after it wrote the overlay.
+	// o.Written is the view that the flusher has opened after it wrote the overlay. The old one ends with its last reader.
 	l.Latest.Retire()
 	l.Latest, l.names = o.Written, names
 	// Runs and streams each have two maps: from the public name to the internal id, and from that id to the head. A nil head means
@@ -133,7 +133,8 @@ func (l *layers) MemoryPair(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-// ProducersOf returns all producers that the log stores. Only the FSM goroutine can call it.
+// ProducersOf returns all producers that the log stores: the writers that number their appends, so that a repeated one is
+// recognised. Only the FSM goroutine can call it.
 func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Producer, error) {
 	if all, ok := l.Cache.producers.Get(r.SID); ok {
 		return all, nil

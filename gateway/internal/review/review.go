@@ -94,6 +94,7 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd event.Command) error
 
 // admit calls fold, a function that reads events, within the node's memory budget for such reads: see [flow.Folds].
 func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) error {
+	// Answer builds a response, and reserves its size until free is called. Here there is no response.
 	free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
 	if err == nil {
 		free()
@@ -141,6 +142,7 @@ func firstToReview(events []event.Event) *event.Event {
 // needsReview reports whether an event has a decision that lets a host act, or that names the interrupted run. Other
 // decisions, such as a plain no, fit any call.
 func needsReview(e *event.Event) bool {
+	// Answers are the decisions that the event brings.
 	if d := e.Header.Dialogue; d == nil || len(d.Answers) == 0 {
 		return false
 	}

@@ -38,7 +38,7 @@ type queuePoint struct {
 	Any        claimCost `json:"any"`
 	WithPrefix claimCost `json:"withPrefix"`
 	// Place says how many slots must become free until another tenant's run gets one, if the backlog has all slots. It is only
-	// measured with one tenant.
+	// measured with one tenant. A slot is a host's room for one run.
 	Place int `json:"place,omitempty"`
 }
 
@@ -91,6 +91,7 @@ func (c *queueCmd) measure(ctx context.Context, t *cli.Terminal, p *queuePoint) 
 	}
 	chatHosts := hosts
 	chatHosts.prefix = "tenant-0:chat/"
+	// These runs are there to be claimed and released again and again, also before the backlog exists.
 	if err := chatHosts.createRuns(ctx, c.Hosts); err != nil {
 		return err
 	}

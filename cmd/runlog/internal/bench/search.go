@@ -139,7 +139,8 @@ func (c *searchCmd) withCluster(ctx context.Context, t *cli.Terminal, f func(*se
 	return f(s)
 }
 
-// prepare returns when the cluster has nothing left to do for its runs.
+// prepare returns when the cluster has nothing left to do for its runs: they are indexed, and with --archived also archived. It
+// first deletes the runs that an earlier measurement of appends has left, because each search would read them.
 func (c *searchCmd) prepare(ctx context.Context, s *searchedCluster) error {
 	err := removeOpenRuns(ctx, s.client)
 	for _, node := range s.Nodes {
@@ -325,6 +326,7 @@ func (c *searchCmd) measureAppends(ctx context.Context, cl *client.Client, leade
 	return nil
 }
 
+// appendRate returns the appends per second while that many searches run all the time. It then deletes the writers' runs.
 func (c *searchCmd) appendRate(ctx context.Context, cl *client.Client, leader string, searches int) (float64, error) {
 	searching, stop := context.WithCancel(ctx)
 	var g errgroup.Group

@@ -188,6 +188,7 @@ func (p *planner) start(ctx context.Context, file string, r *recording) error {
 		if parent != nil && parent.result.RunID != "" {
 			l.wanted.parent = parent.result.RunID
 		}
+		// run finds or creates the run, with another id if the wanted one is taken, and appends the events that it lacks.
 		err := l.run(context.WithoutCancel(ctx))
 		if !concernsOneRun(err) {
 			p.stop(err)
@@ -202,7 +203,8 @@ func (p *planner) start(ctx context.Context, file string, r *recording) error {
 // rejections are the statuses with which a node or a proxy rejects the ids or the events of one run.
 var rejections = []int{http.StatusBadRequest, http.StatusForbidden, http.StatusRequestEntityTooLarge}
 
-// concernsOneRun reports whether the import of other runs can succeed after this result.
+// concernsOneRun reports whether the import of other runs can succeed after this result. errNoID means that all ids that one run
+// could get are taken.
 func concernsOneRun(err error) bool {
 	var problem *client.Problem
 	return err == nil || errors.Is(err, errNoID) || errors.As(err, new(*eventfile.LineError)) || errors.As(err, new(event.Refusal)) ||
